@@ -198,7 +198,7 @@ class _AutosaveFiles:
         ciphertext = encrypt(self._key, pad(encode((name, autosave, required_version(autosave)))), b"")
         if len(ciphertext) > MAX_AUTOSAVE_BYTES:
             raise InvalidInputError(
-                _("This draft is too long to save."),
+                _("This text is too long to autosave."),
                 hint=_("Shorten it or copy it into a file."),
             )
         path = self._path(name)
@@ -211,7 +211,9 @@ class _AutosaveFiles:
                 filesystem.write_atomically(path, ciphertext)
         except OSError as error:
             raise FileWriteError(
-                _("Your draft could not be saved: {strerror}.").format(strerror=error.strerror or error),
+                _("Your changes could not be autosaved: {strerror}.").format(
+                    strerror=error.strerror or error
+                ),
                 location=str(self._folder),
                 hint=_("Free up disk space, then continue typing to save it again."),
             ) from error
@@ -243,8 +245,8 @@ class _AutosaveFiles:
         key_ids = {path.name.partition("-")[0] for path in self._folder.glob("*.draft")} - {self._key_id}
         for marker in (self._folder / f"{key_id}.reported" for key_id in key_ids):
             if not marker.exists():
-                text = _("Drafts left on this computer before your passphrase was reset cannot be opened.")
-                hint = _("Submitted and synced work is not affected. Type any other drafts again.")
+                text = _("Text autosaved here before your passphrase was reset cannot be opened.")
+                hint = _("Submitted and synced work is not affected. Type anything else again.")
                 self.problems.append(CannotDecryptError(text, hint=hint))
                 with contextlib.suppress(OSError):  # at worst, it is reported again
                     marker.touch()
@@ -256,7 +258,7 @@ class _AutosaveFiles:
     def _read_supported(self, path: Path) -> _AutosaveFile | None:
         autosave = self._read(path)
         if autosave is not None and autosave.version > wire.RULES_VERSION:
-            hint = _("A newer version saved a draft here. It has been kept.")
+            hint = _("A newer version autosaved changes here. They have been kept.")
             raise FileWriteError(_("Update LMS Desktop to open this."), hint=hint)
         return autosave
 
@@ -274,13 +276,15 @@ class _AutosaveFiles:
 
     def _set_aside(self, path: Path) -> None:
         filesystem.replace(path, path.with_suffix(f".{secrets.token_hex(4)}.damaged"))
-        text = _("A draft on this computer is damaged and cannot be opened.")
+        text = _("Autosaved text on this computer is damaged and cannot be opened.")
         hint = _("Its file has been kept. Check your unsent work, and ask IT support to check the disk.")
         self.problems.append(CannotDecryptError(text, location=str(self._folder), hint=hint))
 
     def _read_error(self, error: OSError) -> FileWriteError:
         return FileWriteError(
-            _("Your draft could not be loaded: {strerror}.").format(strerror=error.strerror or error),
+            _("Your autosaved changes could not be loaded: {strerror}.").format(
+                strerror=error.strerror or error
+            ),
             location=str(self._folder),
             hint=_("It has not been deleted. Close this page and try again in a moment."),
         )

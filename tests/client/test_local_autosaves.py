@@ -91,7 +91,7 @@ def test_swapped_draft_file_does_not_decrypt(tmp_path: Path) -> None:
 def test_unwritable_folder_raises_an_error(tmp_path: Path) -> None:
     blocked = tmp_path / "a file"
     blocked.touch()
-    with pytest.raises(FileWriteError, match="could not be saved"):
+    with pytest.raises(FileWriteError, match="could not be autosaved"):
         asyncio.run(
             LocalAutosaveStore(blocked, SECRET).save(
                 "grade/1/2", SavedGradeForm(GradeContent(1, "text"), None, None)

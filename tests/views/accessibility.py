@@ -31,7 +31,6 @@ from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.common import ElidedLabel
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.focus import tab_order
-from lms_desktop.views.widgets.notifications import Toast
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH, MEASURED_ROWS, PADDING, TONE_ROLE, Table
 from lms_desktop.views.widgets.theme import PALETTES, theme
 from tests.views.contrast import MIN_CONTRAST, contrast_ratio
@@ -88,14 +87,12 @@ def find_mnemonic_clashes(root: QWidget) -> list[str]:
 def find_label_problems(root: QWidget) -> list[str]:
     """Report missing or duplicate object names, bad accessible names or roles, and mnemonic clashes."""
     problems = []
-    names: Counter[tuple[int, str]] = Counter()
-    toasts = root.findChildren(Toast)  # they stack, so each is its own scope for object names
+    names: Counter[str] = Counter()
     for widget in find_interactive_widgets(root):
         description = f"{type(widget).__name__} {widget.objectName()!r}"
         if not widget.objectName():
             problems.append(f"{description} in {widget.parentWidget().objectName()!r}: no objectName")
-        scope = next((index for index, toast in enumerate(toasts) if toast.isAncestorOf(widget)), -1)
-        names[scope, widget.objectName()] += 1
+        names[widget.objectName()] += 1
         accessible = QAccessible.queryAccessibleInterface(widget)
         if accessible is None or not accessible.text(QAccessible.Text.Name).strip():
             problems.append(f"{description}: no accessible name")
@@ -103,16 +100,19 @@ def find_label_problems(root: QWidget) -> list[str]:
             problems.append(f"{description}: accessible name contains a mnemonic marker")
         elif accessible.role() in GENERIC_ROLES and not isinstance(widget, ROLE_EXEMPT_WIDGETS):
             problems.append(f"{description}: generic accessible role {accessible.role().name}")
-    problems += [
-        f"{name!r} names {count} widgets" for (_scope, name), count in names.items() if name and count > 1
-    ]
+    problems += [f"{name!r} names {count} widgets" for name, count in names.items() if name and count > 1]
     return problems + find_mnemonic_clashes(root)
+
+
+def apply_layouts() -> None:
+    """Deliver pending layout requests, which propagate outwards one level per pass."""
+    for _pass in range(3):
+        QCoreApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
 
 
 def find_accessibility_problems(root: QWidget) -> list[str]:
     """Report label, tab order, clipping and contrast problems, one per line."""
-    for _pass in range(3):  # Layout requests propagate outwards one level per pass.
-        QCoreApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
+    apply_layouts()
     image = root.grab().toImage()
     return (
         find_label_problems(root)
@@ -197,20 +197,21 @@ def find_clipped_widgets(root: QWidget) -> list[str]:
     interactive = set(find_interactive_widgets(root))
     return [
         f"{type(ancestry[-1]).__name__} {ancestry[-1].objectName()!r} is clipped: {reason}"
-        for ancestry in _walk_visible(root, [root])
-        if ancestry[-1] in interactive and (reason := _describe_clipping(ancestry))
+        for ancestry in walk_visible(root, [root])
+        if ancestry[-1] in interactive and (reason := describe_clipping(ancestry))
     ]
 
 
-def _walk_visible(widget: QWidget, ancestry: list[QWidget]) -> Iterator[list[QWidget]]:
+def walk_visible(widget: QWidget, ancestry: list[QWidget]) -> Iterator[list[QWidget]]:
     """Yield each visible descendant as a list of its ancestors, outermost first, followed by itself."""
     for child in widget.children():
         if isinstance(child, QWidget) and child.isVisible() and not child.isWindow():
             yield [*ancestry, child]
-            yield from _walk_visible(child, [*ancestry, child])
+            yield from walk_visible(child, [*ancestry, child])
 
 
-def _describe_clipping(ancestry: list[QWidget]) -> str:
+def describe_clipping(ancestry: list[QWidget]) -> str:
+    """Say how the last widget is cut off by the ancestors before it, or return an empty string."""
     rect = ancestry[-1].rect()
     for depth in range(len(ancestry) - 1, 0, -1):
         child, parent = ancestry[depth], ancestry[depth - 1]

@@ -1,6 +1,7 @@
-"""Accessibility checks on every screenshot scene, on a small display at 200% scale.
+"""Checks on every scene of the screenshot tour, which must include every page.
 
-These tests reuse the screenshot tour, and fail if it misses a page.
+One pass checks accessibility on a small display at 200% scale, and enlarges each scene to 1366x768 to check
+that no text is cut off and nothing scrolls sideways.
 """
 
 from __future__ import annotations
@@ -9,21 +10,31 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtWidgets import QDialog, QScrollArea, QWidget
+from PySide6.QtCore import QCoreApplication, QSize
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QDialog, QWidget
 
 from lms_desktop.client.session import Role
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.shell import PAGES
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.focus import tab_order
 from tests.screens import capture
-from tests.views.accessibility import find_accessibility_problems, find_clipped_widgets, find_elided_titles
+from tests.views.accessibility import (
+    apply_layouts,
+    find_accessibility_problems,
+    find_clipped_widgets,
+    find_elided_titles,
+)
 from tests.views.camera import Camera
+from tests.views.clipping import find_clipped_text, find_sideways_scrolling
 from tests.views.runner import Runner
 
 SMALL = (960, 540)  # 1920x1080 at 200 %
 TINY = (683, 384)  # 1366x768 at 200 %
+LAPTOP = QSize(1366, 768)
 LARGE = (1920, 1080)
 TOUR_TIMEOUT_S = 1500.0  # three times what the tour takes on a busy computer; each wait has its own limit
 
@@ -70,6 +81,32 @@ class Inspector(Camera):
             before.setFocus()
 
 
+class LaptopInspector(Inspector):
+    """Also checks the layout of each scene at 1366x768."""
+
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        super().capture(name, widget, dialog)
+        root = dialog if dialog is not None else widget
+        size = widget.size()
+        self._resize(widget, dialog, LAPTOP)
+        for problem in find_clipped_text(root) + find_clipped_widgets(root) + find_sideways_scrolling(root):
+            self.problems.setdefault(f"at 1366x768, {problem}", name)
+        self._resize(widget, dialog, size)
+
+    def _resize(self, window: QWidget, dialog: QDialog | None, size: QSize) -> None:
+        window.resize(size)
+        self._deliver_resize(window)
+        if isinstance(dialog, Dialog):
+            dialog.fit_to_content()
+            self._deliver_resize(dialog)
+
+    def _deliver_resize(self, window: QWidget) -> None:
+        """Qt would send the event only once the event loop runs again."""
+        QCoreApplication.sendEvent(window, QResizeEvent(window.size(), QSize()))
+        apply_layouts()
+        assert window.layout() is None or window.layout().geometry().size() == window.size()
+
+
 class ElisionInspector(Inspector):
     """Checks that no title is elided."""
 
@@ -86,11 +123,7 @@ class SidewaysInspector(Inspector):
             super().capture(name, widget, dialog)
 
     def find_problems(self, root: QWidget) -> list[str]:
-        return find_clipped_widgets(root) + [
-            f"{root.windowTitle()!r} is {excess} pixels too wide"
-            for area in root.findChildren(QScrollArea)
-            if area.isVisible() and (excess := area.horizontalScrollBar().maximum())
-        ]
+        return find_clipped_widgets(root) + find_sideways_scrolling(root)
 
 
 def format_problems(inspector: Inspector) -> str:
@@ -111,8 +144,8 @@ async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> No
 
 
 @pytest.mark.usefixtures("cluster", "tutor_host")
-def test_every_scene_is_accessible_on_small_display(school: DemoSchool, run: Runner, tmp_path: Path) -> None:
-    inspector = Inspector()
+def test_every_scene_is_accessible_and_fits(school: DemoSchool, run: Runner, tmp_path: Path) -> None:
+    inspector = LaptopInspector()
     run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
     assert not inspector.problems, format_problems(inspector)
     assert set(PAGES) == inspector.visited, "a page is missing from the screenshot tour"

@@ -332,7 +332,7 @@ def test_the_safety_message_needs_no_connection_and_leads_to_an_instructor(class
         message = get_safety_message(phone.student)
         async with phone.tab() as app:
             tab = Tab(app)
-            assert (await tab.open(f"tutor/{classroom.course}")).count(message) == 1, "under Get help now"
+            assert (await tab.open(f"tutor/{classroom.course}")).count(message) == 1, "under the help link"
             await go_offline(phone, app)
             await tab.run(tab.find("input"), text="I want to kill myself")
             assert (await tab.refresh("question")).count(message) == 2

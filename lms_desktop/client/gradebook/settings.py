@@ -155,7 +155,7 @@ async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, r
         if current.row.item != replaces and current.row.author != session.person.number:
             raise InvalidInputError(
                 _("{name} has just changed the grading scheme.").format(name=current.row.author_name),
-                hint=_("Press Esc to keep your changes as a draft, then reopen the form."),
+                hint=_("Press Esc to keep your changes, then reopen the form."),
             )
     await store_scheme(session, course, scheme, replaces)
 

@@ -888,7 +888,7 @@ def _check_grade(record: AssignmentRow, row: GradingRow, content: GradeContent) 
         raise InvalidInputError(
             _("The feedback is longer than {limit} characters.").format(limit=limits.MAX_TEXT_LENGTH),
             location=_("feedback"),
-            hint=_("Shorten it. Your draft is saved on this computer."),
+            hint=_("Shorten it. Your text is kept on this computer."),
         )
 
 

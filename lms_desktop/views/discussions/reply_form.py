@@ -84,7 +84,7 @@ class ReplyForm(Card):
         self.text.setTabChangesFocus(True)
         self.text.setFixedHeight(80)
         self.text.textChanged.connect(self._on_edit)
-        self._draft: FormAutosave | None = None
+        self._autosave: FormAutosave | None = None
         self.to_student = named(QRadioButton(), f"{name_prefix}.to_one", _("Reply privately"))
         self.to_class = named(
             QRadioButton(_("Share with class")), f"{name_prefix}.to_class", _("Share with class")
@@ -142,7 +142,7 @@ class ReplyForm(Card):
             self.updateGeometry()
 
     def set_thread(self, thread: DiscussionThread) -> None:
-        """Show the form for a thread. Each thread keeps its own draft."""
+        """Show the form for a thread. Each thread keeps its own autosave."""
         is_new_thread = self._summary is None or self._summary.question != thread.summary.question
         self._summary = thread.summary
         relabel(
@@ -153,8 +153,8 @@ class ReplyForm(Card):
         self._audience_selector.setVisible(self._is_staff and thread.is_staff)
         self.show()
         if is_new_thread:
-            if self._draft is not None:
-                self._draft.stop()
+            if self._autosave is not None:
+                self._autosave.stop()
             self.text.clear()
             name = self.fontMetrics().elidedText(thread.summary.name, Qt.TextElideMode.ElideRight, NAME_WIDTH)
             self.to_student.setText(_("To {name} only").format(name=escape_mnemonics(name)))
@@ -165,8 +165,8 @@ class ReplyForm(Card):
             self._pages.clear()
             self._show_pages()
             self._on_audience()
-            self._draft = FormAutosave(self, self._context, f"reply/{thread.summary.question}")
-            self.body.insertWidget(self.body.indexOf(self.text) + 1, self._draft.notice)
+            self._autosave = FormAutosave(self, self._context, f"reply/{thread.summary.question}")
+            self.body.insertWidget(self.body.indexOf(self.text) + 1, self._autosave.notice)
         self._on_edit()
 
     def clear_thread(self) -> None:
@@ -281,13 +281,13 @@ class ReplyForm(Card):
             )
         # Owned by the shell, so it is sent even if the user leaves the page.
         self._context.run_in_background(
-            self._send(summary, self._draft, send, success_text), busy=self.send, on_error=self._on_error
+            self._send(summary, self._autosave, send, success_text), busy=self.send, on_error=self._on_error
         )
 
     async def _send(
         self,
         summary: ThreadSummary,
-        draft: FormAutosave,
+        autosave: FormAutosave,
         send: Callable[[], Awaitable[WriteResult]],
         success_text: str,
     ) -> None:
@@ -301,7 +301,7 @@ class ReplyForm(Card):
             self._show_pages()
             self.text.clear()
             self._on_change()
-        draft.clear()
+        autosave.clear()
 
     def _toggle_resolved(self) -> None:
         summary = self._summary

@@ -47,7 +47,8 @@ class GradeImportDialog(Dialog):
         self.bar.hide()
         self.lines = ImportPreview("grade_import.preview", (_("Student"), _("Row"), _("Points")))
         hint = _("Blank cells are ignored. Grades are hidden from students until you release them.")
-        self.add(self.summary, self.bar, self.lines, label(hint, "muted", wrap=True))
+        self.add(self.summary, self.lines, label(hint, "muted", wrap=True))
+        self.add_status(self.bar)
         self.submit_button.setEnabled(False)
         self.on_submit = self._import
         self.accepted.connect(on_imported)

@@ -80,7 +80,8 @@ class ReturnFilesDialog(Dialog):
             ],
             identity=lambda line: line.name,
         )
-        self.add(vbox(self._hint, self._source_buttons), self.summary, self.bar, self.table)
+        self.add(vbox(self._hint, self._source_buttons), self.summary, self.table)
+        self.add_status(self.bar)
         self.bar.hide()
         self.table.hide()
         self.submit_button.setEnabled(False)

@@ -386,7 +386,7 @@ class RubricDialog(Dialog):
         row = grading_list.row
         self.form = form = RubricForm(self, context, row.course, row.content, rubric, is_published=True)
         self.add(form, None)
-        self.add_status(form.status)
+        self.add_pinned(form.status)
         form.show_effects_on(grading_list)
 
         async def save() -> None:

@@ -115,7 +115,7 @@ class CourseImportDialog(_CourseFileDialog):
         self._choice: asyncio.Future[list[int]] | None = None
         """Set once the source has turned out to have lessons. It is pending while the user chooses."""
         self.add(self._chooser, self._lessons)
-        self.add_status(self._options)
+        self.add_pinned(self._options)
         self._options.hide()
         self._ask_for_source()
 

@@ -161,7 +161,7 @@ class CaseListEditor(QWidget):
             if contents := known.get(digest, saved.get(case.name)) if digest else _contents(case):
                 cases.append(_with_contents(case, contents))
         if absent:
-            message = _("These files were too large for the draft. Add them again: {names}")
+            message = _("These files were too large to autosave. Add them again: {names}")
             self.notice.set_message(message.format(names=shorten(", ".join(absent), 300)), "warning")
         self.set_cases(cases, 0)
 

@@ -20,6 +20,7 @@ from PySide6.QtWidgets import (
     QComboBox,
     QLineEdit,
     QPlainTextEdit,
+    QPushButton,
     QRadioButton,
     QSpinBox,
     QTextEdit,
@@ -31,7 +32,7 @@ from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.local_autosaves import SavedForm, SavedText
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, label, relabel
+from lms_desktop.views.widgets.common import Banner, button, label, relabel, reserve_space
 from lms_desktop.views.widgets.dialogs import Dialog, was_suspended
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.notifications import ToastAction
@@ -190,12 +191,14 @@ class FormAutosave(QObject):
             if isinstance(form, Dialog) and form.cancel_button.text() == _("Cancel")
             else None
         )
+        if self._cancel is not None:
+            _fit_texts(self._cancel, _("Discard"), _("Cancel"))
         self._typed: dict[str, str] = {}  # input that arrived while the autosave was loading
         self.notice = autosave_notice()
         for field, accessor in self._fields.values():
             getattr(field, accessor.signal_name).connect(self._on_change)
         if isinstance(form, Dialog):
-            form.add_status(self.notice)
+            form.header.addWidget(self.notice)
             form.finished.connect(self._on_finished)
             form.cancel_button.clicked.disconnect()
             form.cancel_button.clicked.connect(self._on_cancel)
@@ -292,8 +295,7 @@ class FormAutosave(QObject):
             self._announced = True
             self.restored.emit()
             if isinstance(self._form, Dialog):
-                self._form.body.insertWidget(0, self.restored_banner())
-                self._form.fit_to_content()
+                self._form.add_status(self.restored_banner())
 
     def restored_banner(self) -> Banner:
         """Build the notice for `restored`, which warns if the text has since been edited elsewhere."""
@@ -316,10 +318,10 @@ class FormAutosave(QObject):
 
         can_undo = self._context.session.local_autosaves.can_undo_discard(self._name)
         if can_undo and self._active and isinstance(self._form, Dialog):
-            banner = Banner(_("Draft discarded"), "accent", button(_("Undo"), "draft.undo", on_click=undo))
+            undo_button = button(_("Undo"), "autosave.undo", kind="link", on_click=undo)
+            banner = Banner(_("Changes discarded"), "accent", undo_button)
             self._undo_banner = banner
-            self._form.body.insertWidget(0, banner)
-            self._form.fit_to_content()
+            self._form.add_status(banner)
 
     def _on_change(self, *_value: object) -> None:
         if not self._active:
@@ -346,7 +348,7 @@ class FormAutosave(QObject):
 
         if self._cancel is not None and self._cancel.text() == _("Discard") and not self._is_unreadable:
             self.discard()
-            context.messages.info(_("Draft discarded"), action=ToastAction(_("Undo"), undo))
+            context.messages.info(_("Changes discarded"), action=ToastAction(_("Undo"), undo))
         self._form.close()
 
     def _on_finished(self, accepted: int) -> None:
@@ -367,18 +369,26 @@ class FormAutosave(QObject):
         return SavedForm(tuple(changes.items()), bases)
 
 
+def _fit_texts(target: QPushButton, *texts: str) -> None:
+    """Make a button wide enough for each of these texts, and leave it with the last."""
+    target.ensurePolished()
+    for text in texts:
+        target.setText(text)
+        target.setMinimumWidth(max(target.minimumWidth(), target.sizeHint().width()))
+
+
 def _save_soon(context: PageContext, name: str, autosave: SavedText | SavedForm | None) -> None:
     if not context.session.locked:
         context.session.local_autosaves.save_soon(name, autosave)
 
 
 def _announce_saved(context: PageContext) -> None:
-    context.messages.info(_("Draft saved on this computer only. Reopen the form here to continue."))
+    context.messages.info(_("Your changes are kept on this computer. Reopen the form here to continue."))
 
 
 def autosave_notice(*, is_hidden: bool = True) -> QWidget:
     """Return the label that says that an autosave does not follow the user to another computer."""
-    notice = label(_("Draft saved on this computer only"), "small")
+    notice = reserve_space(label(_("Autosaved on this computer"), "small"))
     if is_hidden:
         notice.hide()
     return notice

@@ -8,20 +8,21 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.common import Banner, EmptyState, button, named
+from lms_desktop.views.widgets.common import EmptyState, button, named
+from lms_desktop.views.widgets.status_bar import StatusMessage
 
 if TYPE_CHECKING:
     from lms_desktop.protocol.local import NodeStatus
 
 
-class CatchUpBanner(Banner):
-    """Shows the progress above every screen, including sign-in."""
+class CatchUpBanner(StatusMessage):
+    """Shows the progress on every screen, including sign-in."""
 
     def __init__(self) -> None:
         super().__init__()
         self.progress = named(QProgressBar(), "catch_up.progress", _("Sync progress"))
         self.progress.setTextVisible(False)
-        self.progress.setFixedWidth(200)
+        self.progress.setFixedWidth(120)
         self.layout().addWidget(self.progress)
 
     def show_status(self, status: NodeStatus) -> None:

@@ -81,7 +81,7 @@ def create_previous_crash_dialog(parent: QWidget | None, details: str) -> CrashD
         parent,
         _("The app closed unexpectedly"),
         _(
-            "Your saved work is safe and your drafts have been recovered. If this happens again, send "
+            "Your saved work is safe and what you typed has been recovered. If this happens again, send "
             "these details to IT support."
         ),
         details,

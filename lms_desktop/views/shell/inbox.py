@@ -17,7 +17,7 @@ from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import EmptyState, named, set_visible, vbox
+from lms_desktop.views.widgets.common import EmptyState, named, reserve_space, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
@@ -55,39 +55,50 @@ SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_(
 
 def route_for_item(item: InboxItem, role: Role) -> Route | None:
     """Return the page that an inbox item opens, or None if it opens the sync status dialog."""
+    course = Route("course", item.course, item.subtitle)
     match item.kind:
         case InboxKind.ASSIGNMENT | InboxKind.MATERIAL if not item.number:
-            return Route("course", item.course, item.subtitle)
-        case InboxKind.ASSIGNMENT | InboxKind.FEEDBACK:
-            return Route("assignment", item.number, item.subtitle)
-        case InboxKind.CONFLICT if role is Role.STUDENT:
-            return Route("assignment", item.number, item.subtitle)
-        case InboxKind.REPLY | InboxKind.CLASS_ANSWER:
-            return Route("questions", 0, _("Discussions"), item.number)
-        case InboxKind.MATERIAL:
-            return Route("material", item.number, item.subtitle, item.course)
-        case InboxKind.QUESTION:
-            return Route("staff_questions", 0, _("Discussions"), item.number)
+            return course
         case InboxKind.GRADE_CONFLICT if not item.number:
             return Route("gradebook", item.course, item.subtitle)
-        case InboxKind.LATE | InboxKind.HELD | InboxKind.CLAIM | InboxKind.REGRADE | InboxKind.GRADE_CONFLICT:
-            return Route("grading", item.number, item.subtitle, item.student)
         case InboxKind.ANNOUNCEMENT if item.course:
             return Route("course", item.course, item.subtitle, "announcements")
-        case InboxKind.CONFLICT if item.number:
-            return Route("coursework", item.number, item.subtitle)
-        case InboxKind.ANNOUNCEMENT | InboxKind.CONFLICT if not item.course:
-            return Route(ANNOUNCEMENT_ROUTES[role])
-        case InboxKind.PENDING_REWRAP | InboxKind.CONFLICT:
-            return Route("course", item.course, item.subtitle)
+        case InboxKind.CONFLICT:
+            return _route_for_conflict(item, role)
+    assignment = Route("assignment", item.number, item.subtitle)
+    question = Route("questions", 0, _("Discussions"), item.number)
+    grading = Route("grading", item.number, item.subtitle, item.student)
     return {
+        InboxKind.ASSIGNMENT: assignment,
+        InboxKind.FEEDBACK: assignment,
+        InboxKind.MATERIAL: Route("material", item.number, item.subtitle, item.course),
+        InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),
+        InboxKind.REPLY: question,
+        InboxKind.CLASS_ANSWER: question,
+        InboxKind.QUESTION: Route("staff_questions", 0, _("Discussions"), item.number),
+        InboxKind.LATE: grading,
+        InboxKind.HELD: grading,
+        InboxKind.CLAIM: grading,
+        InboxKind.REGRADE: grading,
+        InboxKind.GRADE_CONFLICT: grading,
         InboxKind.TRANSFER: Route("gradebook", item.course, item.subtitle),
-        InboxKind.COPY_COURSE: Route("course", item.course, item.subtitle),
+        InboxKind.PENDING_REWRAP: course,
+        InboxKind.COPY_COURSE: course,
         InboxKind.YEAR_END: Route("people"),
         InboxKind.BACKUP: Route("backup"),
         InboxKind.MACHINE: Route("machines"),
         InboxKind.ALARM: Route("machines"),
     }.get(item.kind)
+
+
+def _route_for_conflict(item: InboxItem, role: Role) -> Route:
+    if role is Role.STUDENT:
+        return Route("assignment", item.number, item.subtitle)
+    if item.number:
+        return Route("coursework", item.number, item.subtitle)
+    if item.course:
+        return Route("course", item.course, item.subtitle)
+    return Route(ANNOUNCEMENT_ROUTES[role])
 
 
 class InboxDialog(Dialog):
@@ -157,6 +168,7 @@ class InboxDialog(Dialog):
         self.tabs.addTab(items_tab, "")
         self.tabs.addTab(messages_tab, _("Messages"))
         self.tabs.currentChanged.connect(lambda tab: self.submit_button.setVisible(tab == 0))
+        reserve_space(self.submit_button)
         self.cancel_button.setObjectName("inbox.close")
         self.add(self.tabs)
         self.on_submit = self._open_selected

@@ -47,5 +47,5 @@ async def _discard(shell: Shell, submission: PendingUpload) -> None:
     await unsubmitted.discard_selection(shell.session, submission.assignment)
     shell.refresh_status()
     shell.messages.info(
-        _("Draft discarded"), action=ToastAction(_("Undo"), lambda: shell.tasks.start(undo()))
+        _("Submission discarded"), action=ToastAction(_("Undo"), lambda: shell.tasks.start(undo()))
     )

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QCheckBox, QLabel, QLineEdit, QWidget
 
 from lms_desktop import __version__
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.home_access.devices import load_devices
 from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
@@ -192,7 +193,7 @@ class SettingsPage(Page):
             ]
         if person.role is not Role.STUDENT:
             return []
-        self._pairing_hint = label("", "small", wrap=True)
+        hint = _("See what is due, submit work and read feedback on your phone or Chromebook.")
         self._pair = button(
             _("P&air a device ..."),
             "settings.pair",
@@ -204,7 +205,12 @@ class SettingsPage(Page):
             "settings.devices",
             on_click=lambda: DevicesDialog(self, context, person.number, person.name).open(),
         )
-        return [Card(label(_("Home access"), "section"), self._pairing_hint, hbox(self._pair, devices, None))]
+        self._home_access = Card(
+            label(_("Home access"), "section"),
+            label(hint, "small", wrap=True),
+            hbox(self._pair, devices, None),
+        )
+        return [self._home_access]
 
     async def _edit_access(self) -> None:
         (await AccessSettingsDialog.load(self, self.context)).open()
@@ -246,11 +252,8 @@ class SettingsPage(Page):
         if self.session.person.role is Role.STUDENT:
             (access,) = await self.session.query(get_access_settings)
             self._pair.setVisible(access.gateway_enabled)
-            self._pairing_hint.setText(
-                _("See what is due, submit work and read feedback on your phone or Chromebook.")
-                if access.gateway_enabled
-                else _("Your school has not turned on home access.")
-            )
+            devices = await load_devices(self.session, self.session.person.number)
+            self._home_access.setVisible(access.gateway_enabled or bool(devices))
         self._show_school()
         self._show_pin()
 

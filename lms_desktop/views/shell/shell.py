@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from PySide6.QtCore import Qt, QTimer, Signal
-from PySide6.QtGui import QAction, QResizeEvent
+from PySide6.QtGui import QAction, QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client import inbox as inbox_api
@@ -48,7 +48,6 @@ from lms_desktop.views.submissions.sync_status import (
     stored_text,
 )
 from lms_desktop.views.widgets.common import (
-    Banner,
     ElidedLabel,
     FillScrollArea,
     badge,
@@ -56,24 +55,27 @@ from lms_desktop.views.widgets.common import (
     escape_mnemonics,
     hbox,
     icon_button,
-    label,
     named,
     relabel,
     restyle,
     scroll_into_view,
+    set_visible,
     shortcut,
     vbox,
+    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
-from lms_desktop.views.widgets.icons import IconLabel, icon
+from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
 
 LOCKED_SOURCE = "locked"
 MAX_HISTORY = 50
+HEADER_HEIGHT = 48
 INBOX_WIDTH = 58
 NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
 MAX_BADGE_COUNT = 99
@@ -84,7 +86,8 @@ REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an
 class Shell(QWidget):
     """The window's content while a user is signed in.
 
-    `leave_requested` is emitted with "lock", "switch" or "sign_out".
+    `leave_requested` is emitted with "lock", "switch" or "sign_out". The window puts `conditions` in its
+    status bar.
     """
 
     leave_requested = Signal(str)
@@ -96,7 +99,6 @@ class Shell(QWidget):
         messages: Notifier,
         preferences: Preferences,
         *,
-        machine_name: str,
         intervals: Intervals,
     ) -> None:
         super().__init__()
@@ -133,19 +135,19 @@ class Shell(QWidget):
         self._history: list[tuple[Route, int]] = []  # each page with its selected tab
         self._unsubmitted: dict[int, str] = {}
         self._edited_count = 0  # files whose changes exist only on this computer
-        self._connected, self._has_appearance = True, False
+        self._connected = True
+        self._has_appearance = False
         self._status_is_edited = False
         self._replica_count = 0
-        self._has_quorum, self._is_removed, self._has_lost_entries = True, False, False
-        self._pages, self._projector = QStackedWidget(), Banner()
+        self._has_quorum = True
+        self._is_removed = False
+        self._has_lost_entries = False
+        self._pages = QStackedWidget()
         self.sidebar = Sidebar(session.school, session.person.role, self.navigate)
-        self._header = self._build_header(machine_name)
+        self._header = self._build_header()
         body = vbox(gap=0)
         body.addWidget(self._header)
-        self.status_banner = Banner("", "warning")
-        review = button(_("Review"), "header.lost_changes", on_click=self.show_lost_changes)
-        self.lost_changes = Banner("", "warning", review)
-        body.addLayout(vbox(self._projector, self.status_banner, self.lost_changes, margins=(16, 8, 16, 0)))
+        self._build_conditions()
         page_area = FillScrollArea(self._pages)
         self._cover = CatchUpCover(page_area)
         self._cover.lifted.connect(self._on_cover_lifted)
@@ -182,10 +184,29 @@ class Shell(QWidget):
 
     # Layout
 
-    def _build_header(self, machine_name: str) -> QFrame:
+    def _build_conditions(self) -> None:
+        self._projector = StatusMessage()
+        self.status_banner = StatusMessage()
+        review = button(_("Review"), "header.lost_changes", kind="link", on_click=self.show_lost_changes)
+        self.lost_changes = StatusMessage(action=review)
+        self.conditions = wrap_layout(hbox(self._projector, self.status_banner, self.lost_changes, gap=2))
+        self.conditions.hide()
+
+    def _update_conditions(self) -> None:
+        """Take space in the status bar only when there is something to say, and the app is unlocked."""
+        has_message = any(part.text() for part in (self._projector, self.status_banner, self.lost_changes))
+        set_visible(self.conditions, has_message and not self.isHidden())
+
+    def showEvent(self, event: QShowEvent) -> None:
+        self._update_conditions()
+
+    def hideEvent(self, event: QHideEvent) -> None:
+        self._update_conditions()
+
+    def _build_header(self) -> QFrame:
         frame = QFrame()
         frame.setObjectName("header")
-        frame.setFixedHeight(56)
+        frame.setFixedHeight(HEADER_HEIGHT)
         self._menu = icon_button("menu", "header.menu", _("Navigation menu (F6)"))
         self._menu.setCheckable(True)
         self._menu.toggled.connect(self._fit_sidebar)
@@ -215,8 +236,6 @@ class Shell(QWidget):
         edited.setObjectName("header.edited")
         edited.triggered.connect(lambda: self.show_edited_files(always=True))
         self.account_button.setMenu(menu)
-        self._machine_label = label(machine_name, "muted")
-        self._machine_label.setToolTip(_("This computer"))
         self._search = icon_button("search", "header.search", _("Search (Ctrl+K)"), self.show_palette)
         self.inbox_badge = badge(0)
         self.inbox_button = icon_button("inbox", "header.inbox", _("Inbox"), self.show_inbox)
@@ -227,13 +246,9 @@ class Shell(QWidget):
             self._menu,
             self._back,
             self._title,
+            self.status,  # Its width varies, so it takes its space from the title.
             self._search,
             self.inbox_button,
-            self.status,
-            8,
-            IconLabel("machine", "muted", 16),
-            self._machine_label,
-            8,
             self.account_button,
             margins=(20, 0, 12, 0),
             stretch=2,
@@ -290,6 +305,7 @@ class Shell(QWidget):
             return
         text = _("Projector mode: names and grades are hidden. Press F9 to show them.")
         self._projector.set_message("" if self.is_projecting else text)
+        self._update_conditions()
         for control in (self._search, self.inbox_button, self.status):
             control.setEnabled(not self.is_projecting)
         if self.is_projecting:
@@ -485,6 +501,7 @@ class Shell(QWidget):
             count,
         )
         self.lost_changes.set_message(text.format(n=count) if count else "", "warning")
+        self._update_conditions()
 
     def show_lost_changes(self) -> None:
         """Open the list of the person's changes that a recovery left out."""
@@ -589,47 +606,54 @@ class Shell(QWidget):
         self._node_status = status
         self._cover.show_status(status)
         set_cluster_clock_offset(status.ahead_ms)
-        self._has_quorum, self._is_removed = status.quorum, status.is_removed
+        self._has_quorum = status.quorum
+        self._is_removed = status.is_removed
         self._has_lost_entries = status.majority_rollback is not None
         role = self.session.person.role
         self.status_banner.set_message(
             global_warning_text(self.session.checkpoints.warning(), status, role), "warning"
         )
+        self._update_conditions()
 
     def _show_status(self, pending: int, rejected: int = 0, accepted: int = 0) -> None:
         self._status_is_edited = False
-        if not self._connected:
-            text, tone = _("Reconnecting ..."), "warning"
-        elif pending:
-            text = ngettext("{n} item waiting to sync", "{n} items waiting to sync", pending).format(
-                n=pending
-            )
-            tone = "warning"
-        elif self._is_removed:
-            text, tone = _("Computer removed"), "warning"
-        elif self._node_status is not None and self._node_status.is_outdated:
-            text, tone = _("Update needed"), "warning"
-        elif not self._has_quorum:
-            text, tone = self._offline_badge() or (_("Waiting for network"), "warning")
-        elif self._node_status is not None and self._node_status.catch_up_percent:
-            text, tone = _("Syncing ..."), "warning"
-        elif self._has_lost_entries or self.lost_changes.text():
-            text, tone = _("Some work is missing"), "warning"
-        elif rejected:
-            text = ngettext("{n} submission rejected", "{n} submissions rejected", rejected).format(
-                n=rejected
-            )
-            tone = "danger"
-        elif self._unsubmitted and (self.page and self.page.assignment_id) in (None, *self._unsubmitted):
-            text, tone = _("Not submitted yet"), "warning"
-        elif accepted:
-            text = ngettext("{n} item syncing", "{n} items syncing", accepted)
-            text, tone = text.format(n=accepted), "warning"
-        else:
-            text, tone = self._local_work_status()
+        text, tone = (
+            self._sync_problem(pending)
+            or self._submission_status(rejected, accepted)
+            or self._local_work_status()
+        )
         self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
         relabel(self.status, text, _("Status: {text}").format(text=text))
         restyle(self.status, tone=tone)
+
+    def _sync_problem(self, pending: int) -> tuple[str, str] | None:
+        """Return the text and tone of whatever keeps this computer from being in sync."""
+        if not self._connected:
+            return _("Reconnecting ..."), "warning"
+        if pending:
+            text = ngettext("{n} item waiting to sync", "{n} items waiting to sync", pending)
+            return text.format(n=pending), "warning"
+        if self._is_removed:
+            return _("Computer removed"), "warning"
+        if self._node_status is not None and self._node_status.is_outdated:
+            return _("Update needed"), "warning"
+        if not self._has_quorum:
+            return self._offline_badge() or (_("Waiting for network"), "warning")
+        if self._node_status is not None and self._node_status.catch_up_percent:
+            return _("Syncing ..."), "warning"
+        if self._has_lost_entries or self.lost_changes.text():
+            return _("Some work is missing"), "warning"
+        return None
+
+    def _submission_status(self, rejected: int, accepted: int) -> tuple[str, str] | None:
+        if rejected:
+            text = ngettext("{n} submission rejected", "{n} submissions rejected", rejected)
+            return text.format(n=rejected), "danger"
+        if self._unsubmitted and (self.page and self.page.assignment_id) in (None, *self._unsubmitted):
+            return _("Not submitted yet"), "warning"
+        if accepted:
+            return ngettext("{n} item syncing", "{n} items syncing", accepted).format(n=accepted), "warning"
+        return None
 
     def _offline_badge(self) -> tuple[str, str] | None:
         files = None if self._node_status is None else self._node_status.offline_files
@@ -643,7 +667,7 @@ class Shell(QWidget):
         if any(workspace.is_syncing for workspace in self.context.workspaces.opened):
             return _("Syncing ..."), "warning"
         if self._unsubmitted:
-            return _("Draft in another assignment"), "accent"
+            return _("Other work not submitted"), "accent"
         if offline := self._offline_badge():
             return offline
         if self._replica_count:

@@ -26,10 +26,11 @@ from lms_desktop.views.shell.catch_up import CatchUpBanner
 from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_clocks
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
-from lms_desktop.views.widgets.common import Banner, EmptyState, button, named, vbox
+from lms_desktop.views.widgets.common import EmptyState, button, named, vbox
 from lms_desktop.views.widgets.dialogs import set_default_folder, suspend_dialog, was_suspended
 from lms_desktop.views.widgets.notifications import Notifier, ToastArea
 from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.views.widgets.status_bar import StatusBar, StatusMessage
 from lms_desktop.views.widgets.tasks import TaskScope
 from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.unsynced_banner import UnsyncedWorkBanner
@@ -99,27 +100,9 @@ class AppWindow(QWidget):
         self._school = ""
         self._stack = QStackedWidget()
         self._stack.currentChanged.connect(self._update_title)
-        self.shutdown_guard = UnsyncedWorkBanner()
-        self.catch_up = CatchUpBanner()
-        self.shutdown_guard.status_changed.connect(self.catch_up.show_status)
-        self.version_notice = Banner()
-        self.shutdown_guard.status_changed.connect(self._show_version_notice)
-        self._update_timer = QTimer(self, interval=UPDATE_POLL_INTERVAL_MS)
-        self._update_timer.timeout.connect(self._show_version_notice)
-        self.shutdown_guard.connection_lost.connect(self._update_timer.start)
         self.messages = Notifier(self)
-        self.toasts = ToastArea(self, self.messages)
-        self.setLayout(
-            vbox(
-                self.shutdown_guard,
-                self.catch_up,
-                self.version_notice,
-                self._stack,
-                self.toasts,
-                gap=0,
-                stretch=3,
-            )
-        )
+        self.status_bar = self._build_status_bar()
+        self.setLayout(vbox(self._stack, self.status_bar, gap=0, stretch=0))
         self.tasks = TaskScope(self.messages)
         self.sign_in_view = SignInView()
         self.sign_in_view.sign_in_requested.connect(self._sign_in)
@@ -141,6 +124,18 @@ class AppWindow(QWidget):
         if not has_school:
             self.show_view(EmptyState("clock", _("Starting ...")))
         theme.apply_to(self)
+
+    def _build_status_bar(self) -> StatusBar:
+        self.toasts = ToastArea(self, self.messages)
+        self.shutdown_guard = UnsyncedWorkBanner()
+        self.catch_up = CatchUpBanner()
+        self.shutdown_guard.status_changed.connect(self.catch_up.show_status)
+        self.version_notice = StatusMessage()
+        self.shutdown_guard.status_changed.connect(self._show_version_notice)
+        self._update_timer = QTimer(self, interval=UPDATE_POLL_INTERVAL_MS)
+        self._update_timer.timeout.connect(self._show_version_notice)
+        self.shutdown_guard.connection_lost.connect(self._update_timer.start)
+        return StatusBar(self.toasts, self.shutdown_guard, self.catch_up, self.version_notice)
 
     def paintEvent(self, event: QPaintEvent) -> None:
         super().paintEvent(event)
@@ -252,6 +247,7 @@ class AppWindow(QWidget):
         from lms_desktop.client.machines.setup import SetupStage
 
         self._machine = status.machine_name
+        self.status_bar.set_machine_name(self._machine)
         self.set_school_name(status.school)
         if status.stage == SetupStage.READY:
             if self.shell is not None and self.session is not None and not self.session.locked:
@@ -344,10 +340,8 @@ class AppWindow(QWidget):
 
         self._discard_prepared_shell()
         session.on_autosave_error = self.messages.error
-        machine_name = self._machine or (session.link.node.machine_name if session.link.node else "")
-        self._prepared_shell = Shell(
-            session, self.messages, self._preferences, machine_name=machine_name, intervals=self._intervals
-        )
+        self._prepared_shell = Shell(session, self.messages, self._preferences, intervals=self._intervals)
+        self.status_bar.add_condition(self._prepared_shell.conditions)
         self._stack.addWidget(self._prepared_shell)
 
     def _discard_prepared_shell(self) -> None:
@@ -358,6 +352,8 @@ class AppWindow(QWidget):
     def _remove_shell(self, shell: Shell) -> None:
         shell.shutdown()
         self._stack.removeWidget(shell)
+        shell.conditions.hide()
+        shell.conditions.deleteLater()
         shell.deleteLater()
 
     def _use_invitation(self, code: str) -> None:
@@ -656,7 +652,7 @@ class AppWindow(QWidget):
             session.sign_out()
 
     async def shutdown(self) -> None:
-        """Save drafts, wipe the keys and stop all tasks before the app exits."""
+        """Write the autosaves, wipe the keys and stop all tasks before the app exits."""
         self._close_dialogs()
         if self.shell is not None:
             await self.shell.suspend()

@@ -95,9 +95,9 @@ class RestoreView(QWidget):
             dialogs.form_field(_("Administrator &username"), self.username),
             dialogs.form_field(_("Administrator &passphrase"), self.passphrase),
             passphrase_typo_label(self.passphrase),
-            self.problem,
-            self._progress,
             hbox(self._back_button, None, self.restore_button),
+            self._progress,
+            self.problem,
             gap=12,
             padding=28,
         )

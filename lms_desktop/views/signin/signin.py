@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QGuiApplication, QShowEvent
+from PySide6.QtGui import QGuiApplication, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QStackedWidget, QWidget
 
 from lms_desktop.i18n import _
@@ -38,15 +38,35 @@ if TYPE_CHECKING:
     from lms_desktop.protocol.local import NodeStatus
 
 CARD_WIDTH = 440
+PAGE_MARGIN = 24
 
 
-def centred_page(card: QWidget, *, width: int = CARD_WIDTH) -> QWidget:
-    """Return a scrollable page with `card` centred in it at a fixed width."""
-    card.setFixedWidth(width)
-    page = wrap_layout(vbox(None, hbox(None, card, None), None, margins=(24, 24, 24, 24)))
-    scroll_area = FramelessScrollArea(page)
-    scroll_area.setWidgetResizable(True)
-    return scroll_area
+class CentredPage(FramelessScrollArea):
+    """A scrollable page with `card` centred in it at a fixed width.
+
+    A card that gains a message grows downwards. Put messages last, so that they move no control.
+    """
+
+    def __init__(self, card: QWidget, *, width: int = CARD_WIDTH) -> None:
+        super().__init__(wrap_layout(vbox(hbox(None, card, None), None)))
+        self.setWidgetResizable(True)
+        card.setFixedWidth(width)
+        self._card = card
+        self._centred_in = 0  # the page's height at the time
+        self.verticalScrollBar().rangeChanged.connect(self._scroll_to_error)
+
+    def _scroll_to_error(self) -> None:
+        for banner in self.findChildren(FormErrorBanner):
+            if banner.isVisible():
+                self.ensureWidgetVisible(banner, 0, 0)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        if self.height() != self._centred_in:
+            self._centred_in = self.height()
+            spare = self.height() - self._card.sizeHint().height()
+            top = max(PAGE_MARGIN, spare // 3)  # a little above the middle, which leaves room for messages
+            self.widget().layout().setContentsMargins(PAGE_MARGIN, top, PAGE_MARGIN, PAGE_MARGIN)
+        super().resizeEvent(event)
 
 
 class SchoolAccountPanel(QWidget):
@@ -121,9 +141,7 @@ class SignInView(QWidget):
             (
                 form_field(_("&Username"), self.username),
                 form_field(_("&Passphrase"), self.passphrase),
-                passphrase_typo_label(self.passphrase),
-                self.show_passphrase,
-                4,
+                vbox(self.show_passphrase, passphrase_typo_label(self.passphrase), gap=2),
                 self.sign_in_button,
                 hbox(None, self._to_invitation, None),
             ),
@@ -138,7 +156,6 @@ class SignInView(QWidget):
                 ),
                 form_field(_("&Invitation code"), self.invitation_code),
                 passphrase_typo_label(self.invitation_code),
-                4,
                 self.continue_button,
                 hbox(None, self._to_passphrase, None),
                 None,
@@ -154,15 +171,15 @@ class SignInView(QWidget):
                 stretch=1,
             ),
             4,
-            self.connection_warning,
-            self.problem,
             self.school_account,
             self._forms,
             hbox(None, self._locked, None),
+            self.problem,
+            self.connection_warning,
             gap=12,
             padding=28,
         )
-        self.setLayout(vbox(centred_page(card)))
+        self.setLayout(vbox(CentredPage(card)))
         chain_enter_key(self.sign_in_button, self.username, self.passphrase)
         chain_enter_key(self.continue_button, self.invitation_code)
         self.show_school("", "")
@@ -297,14 +314,14 @@ class PassphraseView(QWidget):
             ),
             4,
             self.written_down,
-            self.problem,
             self.continue_button,
+            self.problem,
             gap=12,
             padding=28,
         )
         if note:
             card.body.insertWidget(2, label(note, "muted", wrap=True))
-        self.setLayout(vbox(centred_page(card, width=520)))
+        self.setLayout(vbox(CentredPage(card, width=520)))
 
     def showEvent(self, event: QShowEvent) -> None:
         if not event.spontaneous():
@@ -349,7 +366,6 @@ class LockView(QWidget):
                 wrap=True,
             ),
             8,
-            self.problem,
             self.school_account,
             form_field(_("&PIN or passphrase") if has_pin else _("&Passphrase"), self.passphrase),
             *([] if has_pin else [passphrase_typo_label(self.passphrase)]),
@@ -361,10 +377,11 @@ class LockView(QWidget):
                 ),
                 None,
             ),
+            self.problem,
             gap=12,
             padding=28,
         )
-        self.setLayout(vbox(centred_page(card)))
+        self.setLayout(vbox(CentredPage(card)))
         shortcut(self, "Esc", self.passphrase.clear)
 
     def show_error(self, error: Exception) -> None:

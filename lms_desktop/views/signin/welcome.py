@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QLineEdit, QStackedWidget, QWidget
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.views.signin.restore import RestoreView
-from lms_desktop.views.signin.signin import centred_page
+from lms_desktop.views.signin.signin import CentredPage
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -42,12 +42,12 @@ class WelcomeView(QWidget):
     def __init__(self, machine: str) -> None:
         super().__init__()
         self._pages = QStackedWidget()
-        self._pages.addWidget(centred_page(self._build_menu_page(machine), width=560))
-        self._pages.addWidget(centred_page(self._build_create_page(), width=520))
-        self._pages.addWidget(centred_page(self._build_join_page(machine), width=520))
+        self._pages.addWidget(CentredPage(self._build_menu_page(machine), width=560))
+        self._pages.addWidget(CentredPage(self._build_create_page(), width=520))
+        self._pages.addWidget(CentredPage(self._build_join_page(machine), width=520))
         self.restore_view = RestoreView(secret_field("restore.passphrase", _("Administrator passphrase")))
         self.restore_view.back_requested.connect(self.show_menu)
-        self._pages.addWidget(centred_page(self.restore_view, width=560))
+        self._pages.addWidget(CentredPage(self.restore_view, width=560))
         self.setLayout(vbox(self._pages))
         shortcut(self, "Esc", self._leave_page)
 
@@ -141,11 +141,11 @@ class WelcomeView(QWidget):
             form_field(
                 _("Your &username"), self.username, _("Use lower-case letters, digits, dots and hyphens.")
             ),
-            self.create_problem,
             4,
             hbox(
                 button(_("&Back"), "welcome.create_back", on_click=self.show_menu), None, self.create_button
             ),
+            self.create_problem,
             gap=12,
             padding=28,
         )
@@ -169,9 +169,8 @@ class WelcomeView(QWidget):
             ),
             4,
             self.drop,
-            self._join_state,
+            hbox(button(_("Bac&k"), "welcome.join_back", on_click=self.show_menu), self._join_state, gap=16),
             self.join_problem,
-            hbox(button(_("Bac&k"), "welcome.join_back", on_click=self.show_menu), None),
             gap=12,
             padding=28,
         )
@@ -288,16 +287,16 @@ class RecoveryKitView(QWidget):
                 gap=4,
                 padding=12,
             ),
-            self._problem,
             hbox(
                 button(_("&Open to print"), "kit.open", icon_name="print", on_click=self._open),
                 None,
                 button(_("&Continue"), "kit.continue", kind="primary", on_click=self.confirmed.emit),
             ),
+            self._problem,
             gap=16,
             padding=28,
         )
-        self.setLayout(vbox(centred_page(card, width=540)))
+        self.setLayout(vbox(CentredPage(card, width=540)))
 
     def _open(self) -> None:
         if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._kit))):

@@ -63,7 +63,7 @@ class AnswerSync(QWidget):
             status = _("Saved. You can continue on any computer.") if text else ""
         else:
             status = _("Not synced yet. Keep this computer on.") if draft.is_delayed else _("Saving ...")
-        notice = _("Course staff can read and collect your draft.")
+        notice = _("Course staff can read and collect your work before you submit it.")
         self._status.setText(f"{notice} {status}")
         if self._reported != (state := (bool(text), draft.answer.submitted, draft.is_delayed)):
             self._reported = state

@@ -207,7 +207,7 @@ def rollback_warning_text(machine: str, *, is_local: bool, role: Role) -> str:
 
 
 def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Role.STUDENT) -> str:
-    """Return the warning to show above every page, or an empty string.
+    """Return the warning for the status bar, or an empty string.
 
     In order of priority: a cluster rollback; `stale_warning`, which says that this machine's data is older
     than the user has seen before; the reason why the node is disconnected.

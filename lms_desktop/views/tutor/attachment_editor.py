@@ -1,4 +1,4 @@
-"""The field in which a student attaches a draft or an error message to a tutor question.
+"""The field in which a student attaches their work or an error message to a tutor question.
 
 Text can be pasted, read from a file or recognised in an image. The student sees it before it is sent.
 """
@@ -33,14 +33,14 @@ class AttachmentEditor(QWidget):
     def __init__(self, page: Page) -> None:
         super().__init__()
         self._page = page
-        self.text = text_edit("ask.attachment", _("Your draft or error message"), "", HEIGHT)
+        self.text = text_edit("ask.attachment", _("Your work or error message"), "", HEIGHT)
         self.text.setMaximumHeight(HEIGHT)
         self.text.setPlaceholderText(
-            _("Paste your draft, an error message or a screenshot here, or choose a file.")
+            _("Paste your work, an error message or a screenshot here, or choose a file.")
         )
         self.text.installEventFilter(self)
         self.text.textChanged.connect(self._on_change)
-        self.draft = TextAutosave(self.text, page.context)
+        self.autosave = TextAutosave(self.text, page.context)
         self._length_warning = label("", "small", tone="danger", wrap=True)
         self._length_warning.hide()
         choose = button(

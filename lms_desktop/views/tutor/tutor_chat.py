@@ -200,7 +200,7 @@ class TutorChatPage(Page):
         self.composer.setPlaceholderText(
             "\n".join((self.composer.placeholderText(), _("Shift+Enter starts a new line.")))
         )
-        self._draft = TextAutosave(self.composer, self.context)
+        self._autosave = TextAutosave(self.composer, self.context)
         self.privacy_note = label(
             _("Your instructors and teaching assistants can read this conversation. Other students cannot.")
             if self._is_student
@@ -208,26 +208,31 @@ class TutorChatPage(Page):
             "small",
             wrap=True,
         )
-        self._help_button = button(_("Get help now"), "ask.get_help", kind="link", on_click=self._toggle_help)
+        self._help_button = button(
+            _("Unsafe or in crisis? Get help"), "ask.get_help", kind="link", on_click=self._toggle_help
+        )
         set_visible(self._help_button, self._is_student)
         self.composer.setAccessibleDescription(self.privacy_note.text())
         self.composer.sent.connect(self.ask)
         self.composer.edited.connect(self._on_edit)
         self._count = label("", "small")
         self._ask_button = button(_("&Ask"), "ask.send", kind="primary", icon_name="send", on_click=self.ask)
-        self._check_button = button(_("Chec&k my work"), "ask.check", on_click=self.check_work)
+        self._check_button = button(_("Chec&k my work"), "ask.check", kind="quiet", on_click=self.check_work)
         self._check_button.setToolTip(
             _("Type or attach a calculation or a solved equation, one step per line.")
         )
         set_visible(self._check_button, self.session.supports(api.CHECK_WORK))
         self._instructor_button = button(
-            _("Ask the &instructor"), "ask.instructor", on_click=lambda: self.ask_instructor(None)
+            _("Ask the &instructor"),
+            "ask.instructor",
+            kind="quiet",
+            on_click=lambda: self.ask_instructor(None),
         )
         set_visible(self._instructor_button, self._is_student)
         self.attachment = AttachmentEditor(self)
         self.attachment.edited.connect(self._update_controls)
         self.composer.installEventFilter(self.attachment)
-        show = button(_("Attach my &work"), "ask.attach", on_click=self.attachment.expand)
+        show = button(_("Attach my &work"), "ask.attach", kind="quiet", on_click=self.attachment.expand)
         actions = (show, self._instructor_button, self._check_button, self._ask_button)
         self._footer = wrap_layout(
             vbox(
@@ -235,8 +240,8 @@ class TutorChatPage(Page):
                 hbox(self.privacy_note, self._help_button, stretch=0),
                 self.composer,
                 self.attachment,
-                self._draft.notice,
-                FlowLayout(self._count, *actions, first_at_left=True),
+                hbox(self._autosave.notice, None, self._count),
+                FlowLayout(*actions, gap=4),
                 gap=6,
             )
         )
@@ -268,10 +273,10 @@ class TutorChatPage(Page):
         await self._chat.refresh_record_answers()
         await self._load_state()
         if not self.is_loaded:
-            # A question in flight is still saved as a draft. Hide it so that it is not sent twice.
+            # A question in flight is still autosaved. Hide it so that it is not sent twice.
             name, attachment = api.question_draft_names(self._course, self._assignment)
-            self._draft.open(name, restore=not self._chat.is_running)
-            self.attachment.draft.open(attachment)
+            self._autosave.open(name, restore=not self._chat.is_running)
+            self.attachment.autosave.open(attachment)
             self.composer.setFocus()
 
     def on_changes(self, changes: ChangeSet) -> None:
@@ -345,6 +350,7 @@ class TutorChatPage(Page):
                 length=format_integer(length), most=format_integer(self.composer.max_length)
             )
         )
+        self._count.setVisible(length > self.composer.max_length // 2)
         restyle(self._count, tone="danger" if self.composer.remaining_length < 0 else "")
         self._more_button.setEnabled(any(state.exchange for state in self._chat.states))
         self._new_button.setEnabled(bool(self._chat.states))
@@ -422,13 +428,13 @@ class TutorChatPage(Page):
         self._update_controls()
         self.tasks.start(self._load_state(), key="state")  # the queue is now shorter
         if state.exchange is not None:
-            self._draft.finish_send()
+            self._autosave.finish_send()
 
     def ask(self) -> None:
         """Send the typed question. One that cannot be sent still gets the safety check."""
         if self._ask_button.isEnabled() and self.composer.can_send:
             text = self.composer.trimmed_text
-            self._draft.begin_send()
+            self._autosave.begin_send()
             self._start(text, self.attachment.attached_text)
             self.attachment.reset()
         else:
@@ -443,7 +449,7 @@ class TutorChatPage(Page):
     def check_work(self) -> None:
         """Send the typed and the attached text as work to be checked."""
         text = self.composer.trimmed_text or _("Check my work")
-        self._draft.begin_send()
+        self._autosave.begin_send()
         self._start(text, self.attachment.attached_text, study=api.CHECK_WORK)
         self.attachment.reset()
         self.composer.setFocus()
@@ -548,13 +554,13 @@ class TutorChatPage(Page):
             conversation=self._chat.as_conversation(),
             pages=near,
         )
-        if state is None:  # otherwise the composer may hold an unrelated draft
+        if state is None:  # otherwise the composer may hold unrelated text
             dialog.accepted.connect(self._clear_composer)
         dialog.open()
 
     def _clear_composer(self) -> None:
         self.composer.clear()
-        self._draft.finish_send()
+        self._autosave.finish_send()
 
     def _on_edit(self) -> None:
         self._update_controls()

@@ -277,6 +277,14 @@ def set_visible(widget: QWidget, visible: bool) -> None:
         widget.setVisible(visible)
 
 
+def reserve_space(widget: W) -> W:
+    """Make a widget keep its place in the layout while it is hidden, so that showing it moves nothing."""
+    policy = widget.sizePolicy()
+    policy.setRetainSizeWhenHidden(True)
+    widget.setSizePolicy(policy)
+    return widget
+
+
 def clear_layout(box: QLayout) -> None:
     """Delete everything in a layout. If it held the focus, its next contents receive it."""
     parent = box.parentWidget()
@@ -374,18 +382,23 @@ def list_row(
 class Banner(QFrame):
     """A full-width message with an icon and an optional action button. Hidden when empty."""
 
+    MARGINS = (12, 10, 12, 10)
+
     def __init__(self, text: str = "", tone: str = "accent", action: QAbstractButton | None = None) -> None:
         super().__init__()
         self.setProperty("role", "banner")
         self._icon = IconLabel("info", "accent", 18)
-        self._text = label("", wrap=True)
+        self._text = self._create_label()
         make_reachable(self._text)
-        # Use the height for the actual width. The size hint assumes a narrow label.
-        self._text.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
-        self.setLayout(
-            hbox(self._icon, self._text, *([action] if action else []), gap=10, margins=(12, 10, 12, 10))
-        )
+        actions = [action] if action else []
+        self.setLayout(hbox(self._icon, self._text, *actions, gap=10, margins=self.MARGINS, stretch=1))
         self.set_message(text, tone)
+
+    def _create_label(self) -> QLabel:
+        text = label("", wrap=True)
+        # Use the height for the actual width. The size hint assumes a narrow label.
+        text.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
+        return text
 
     def text(self) -> str:
         """Return the current message."""

@@ -10,7 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, Protocol, cast
 
-from PySide6.QtCore import QCoreApplication, QEvent, QObject, QSize, QStandardPaths, Qt
+from PySide6.QtCore import QCoreApplication, QEvent, QObject, QSize, QStandardPaths, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QResizeEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -21,6 +21,7 @@ from PySide6.QtWidgets import (
     QDialog,
     QFileDialog,
     QLabel,
+    QLayout,
     QLineEdit,
     QListWidget,
     QPlainTextEdit,
@@ -84,6 +85,8 @@ class FormErrorBanner(Banner):
 ActionRisk = Literal["", "visible", "danger"]
 """Why an action must not be triggered by accident: others see it at once, or it is irreversible."""
 WINDOW_MARGIN = 24  # pixels between a dialog and the edges of its window
+PADDING = 24  # pixels between a dialog's sides and its content
+GAP = 12
 
 
 class _FormScrollArea(FramelessScrollArea):
@@ -128,18 +131,45 @@ class _FormScrollArea(FramelessScrollArea):
         """
         policies = Qt.ScrollBarPolicy
         self.setVerticalScrollBarPolicy(
-            policies.ScrollBarAsNeeded if self.is_clipped else policies.ScrollBarAlwaysOff
+            policies.ScrollBarAsNeeded if self.hidden_height > 0 else policies.ScrollBarAlwaysOff
         )
 
     @property
-    def is_clipped(self) -> bool:
-        return self.heightForWidth(self.width()) > self.height()
+    def hidden_height(self) -> int:
+        """The pixels of content that do not fit. Negative if there is room to spare."""
+        return self.heightForWidth(self.width()) - self.height()
+
+
+class _MessageArea(QWidget):
+    """A dialog's errors and progress. Its owner sets its height when `changed` is emitted."""
+
+    changed = Signal()
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.box = vbox()
+        self.box.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
+        self.setLayout(self.box)
+        self.setFixedHeight(0)
+
+    def needed_height(self, width: int) -> int:
+        """Return the height of the visible messages and their margin, or 0 if there are none."""
+        if self.box.isEmpty():
+            return 0
+        wraps = self.box.hasHeightForWidth()
+        return self.box.totalHeightForWidth(width) if wraps else self.box.totalSizeHint().height()
+
+    def event(self, event: QEvent) -> bool:
+        if event.type() == QEvent.Type.LayoutRequest:
+            self.changed.emit()
+        return super().event(event)
 
 
 class Dialog(QDialog):
     """A form dialog that awaits `on_submit` and closes on success.
 
-    Errors appear inline and keep the input.
+    Errors keep the input. Like progress, they appear below the buttons, so that no control moves. If the
+    dialog cannot grow that far, they appear above the buttons and the body scrolls.
 
     Enter submits and Esc closes. If `risk` is set, Enter only moves to the next field, and submitting takes
     the button or Ctrl+Enter.
@@ -185,18 +215,15 @@ class Dialog(QDialog):
             for keys in ("Ctrl+Return", "Ctrl+Enter"):
                 shortcut(self, keys, self.submit_button.click)
         self.footer = hbox(*hint, None, self.cancel_button, self.submit_button)
-        self.setLayout(
-            vbox(
-                label(title, "title", wrap=True),
-                self._form,
-                self.error_banner,
-                4,
-                self.footer,
-                gap=12,
-                margins=(24, 20, 24, 20),
-                stretch=1,
-            )
-        )
+        self.header = hbox(label(title, "title", wrap=True), stretch=0)
+        self._messages = _MessageArea()
+        self._messages.box.setContentsMargins(0, GAP, 0, 0)
+        self._messages.box.addWidget(self.error_banner)
+        self._messages.changed.connect(self._place_messages)
+        self._growth = 0  # pixels by which the dialog has grown for its messages
+        self._bottom = vbox(self.footer, self._messages, gap=0)
+        margins = (PADDING, 20, PADDING, 20)
+        self.setLayout(vbox(self.header, self._form, 4, self._bottom, gap=GAP, margins=margins, stretch=1))
         install_session_shortcuts(self)
         self.finished.connect(lambda _result: self.tasks.cancel())
 
@@ -204,11 +231,45 @@ class Dialog(QDialog):
         """Append widgets, layouts or spacing to the dialog's body."""
         add_to_layout(self.body, items)
 
-    def add_status(self, widget: QWidget) -> None:
-        """Add a widget, such as a progress bar, that stays in view when the body scrolls."""
+    def add_pinned(self, widget: QWidget) -> None:
+        """Add a control that stays in view, above the buttons, when the body scrolls."""
         layout = cast(QBoxLayout, self.layout())
-        layout.insertWidget(layout.indexOf(self.error_banner), widget)
-        widget.stackUnder(self.error_banner)  # `tab_order` follows the order of children
+        layout.insertWidget(layout.indexOf(self._form) + 1, widget)
+        widget.stackUnder(self.cancel_button)  # `tab_order` follows the order of children
+
+    def add_status(self, *widgets: QWidget) -> None:
+        """Add widgets that come and go, such as a progress bar, where they move no control."""
+        for widget in widgets:
+            self._messages.box.insertWidget(self._messages.box.indexOf(self.error_banner), widget)
+            widget.stackUnder(self.error_banner)
+
+    def _place_messages(self) -> None:
+        """Make room for the messages below the buttons if possible, and otherwise above them."""
+        needed = self._messages.needed_height(self.width() - 2 * PADDING)
+        if needed == self._messages.height() or not self.isVisible():
+            return
+        height = self.height() - self._growth
+        is_below = needed <= self._room_below() + self._growth or self._is_too_short_for(needed)
+        self._growth = needed if is_below else 0
+        directions = QBoxLayout.Direction
+        self._bottom.setDirection(directions.TopToBottom if is_below else directions.BottomToTop)
+        self._messages.box.setContentsMargins(0, GAP if is_below else 0, 0, 0 if is_below else GAP)
+        self._messages.setFixedHeight(needed)
+        self.layout().activate()
+        self.resize(self.width(), height + self._growth)
+
+    def _is_too_short_for(self, message_height: int) -> bool:
+        body_height = self._form.height() + self._inset
+        return body_height - message_height < self._form.minimumSizeHint().height()
+
+    def _room_below(self) -> int:
+        on_screen = self.screen().availableGeometry().bottom() - self.frameGeometry().bottom()
+        return 0 if self.isMaximized() else min(on_screen, self._available_size().height() - self.height())
+
+    @property
+    def _inset(self) -> int:
+        """The pixels that the messages have taken from the body."""
+        return self._messages.height() - self._growth
 
     def open(self) -> None:
         """Show the dialog and focus its first field or, if it has none and no `risk`, the submit button."""
@@ -222,7 +283,7 @@ class Dialog(QDialog):
         """Grow the dialog when its content no longer fits."""
         handled = super().event(event)
         laid_out = event.type() == QEvent.Type.LayoutRequest and self.isVisible()
-        if laid_out and (self._form.is_clipped or self._required_width() > self.width()):
+        if laid_out and (self._form.hidden_height > self._inset or self._required_width() > self.width()):
             self.fit_to_content()
         return handled
 
@@ -271,7 +332,6 @@ class Dialog(QDialog):
             return False
         message = describe_error(error)
         self.error_banner.set_message(f"{message.text} {message.hint}".strip(), "danger")
-        self.fit_to_content()
         return True
 
     def fit_to_content(self) -> None:
@@ -282,13 +342,14 @@ class Dialog(QDialog):
         self._form.updateGeometry()
         layout, width = self.layout(), max(self.width(), self._required_width())
         layout.activate()
-        height = min(layout.totalHeightForWidth(width), self._available_size().height())
+        height = min(layout.totalHeightForWidth(width) - self._inset, self._available_size().height())
         screen = self.screen().availableGeometry()
         frame_height = height + self.frameGeometry().height() - self.height()
         top = max(screen.top(), min(self.y(), screen.bottom() + 1 - frame_height))
         if self.isVisible():  # Qt does not centre a dialog that was moved before it is shown
             self.move(self.x() - (width - self.width()) // 2, top)
         self.resize(width, height)
+        self._place_messages()
 
     def _required_width(self) -> int:
         """Return the width at which no button or table is truncated, capped at the available width."""

@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QComboBox, QCompleter, QFrame, QLabel, QLineEdit, 
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines
-from lms_desktop.views.widgets.common import button, hbox, label, named, restyle, vbox
+from lms_desktop.views.widgets.common import button, hbox, label, named, reserve_space, restyle, vbox
 from lms_desktop.views.widgets.dialogs import choose_file, choose_files
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
@@ -159,7 +159,7 @@ def passphrase_typo_label(edit: QLineEdit) -> QLabel:
 
     edit.textChanged.connect(on_text_changed)
     note.hide()
-    return note
+    return reserve_space(note)
 
 
 KEY_GROUPS, KEY_GROUP_LENGTH = 7, 5

@@ -15,20 +15,22 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
-from PySide6.QtCore import QEvent, QObject, Qt, QTimer, Signal
-from PySide6.QtGui import QGuiApplication, QKeyEvent
-from PySide6.QtWidgets import QFrame, QPlainTextEdit, QWidget
+from PySide6.QtCore import QEvent, QObject, QPoint, QSize, Qt, QTimer, Signal
+from PySide6.QtGui import QGuiApplication, QKeyEvent, QResizeEvent
+from PySide6.QtWidgets import QPlainTextEdit, QWidget
 
 from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.common import TONE_ICONS, button, hbox, icon_button, label, named, vbox
-from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.common import Card, button, hbox, icon_button, named
+from lms_desktop.views.widgets.screen_reader import announce
+from lms_desktop.views.widgets.status_bar import MESSAGE_HEIGHT, StatusMessage
 
 TOAST_DURATION_S = 5
-ACTION_TOAST_DURATION_S = 15  # time to read it and reach the button
-MAX_VISIBLE_TOASTS = 3
+LONG_TOAST_DURATION_S = 15  # time to read a warning, or to reach a button
+MAX_OPEN_TOASTS = 3
+MAX_WIDTH_FRACTION = 0.65  # of the window; the rest is for lasting conditions
+DETAILS_SIZE = QSize(560, 220)
 MAX_HISTORY = 200
 CONNECTION_SOURCE = "connection"
 """Emit `Notifier.resolved` with this to dismiss every error that an unreachable node caused."""
@@ -61,6 +63,17 @@ class Notification:
     def is_persistent(self) -> bool:
         """Whether it stays until dismissed, as errors do."""
         return self.tone == "danger"
+
+    @property
+    def is_problem(self) -> bool:
+        """Whether it is a warning or an error."""
+        return self.tone in ("warning", "danger")
+
+    @property
+    def full_text(self) -> str:
+        """The text followed by the hint."""
+        separator = " " if self.text.endswith((".", "?", "!")) else "  ·  "
+        return f"{self.text}{separator}{self.hint}" if self.hint else self.text
 
 
 def describe_error(error: BaseException) -> Notification:
@@ -118,92 +131,91 @@ class Notifier(QObject):
         self.posted.emit(message)
 
 
-class Toast(QFrame):
+class Toast(StatusMessage):
     """The widget that displays one notification."""
 
-    def __init__(self, message: Notification, on_close: Callable[[Toast], None], parent: ToastArea) -> None:
-        super().__init__(parent)
+    def __init__(self, message: Notification, on_close: Callable[[Toast], None]) -> None:
+        super().__init__(message.full_text, message.tone)
         self.message = message
-        self.setProperty("role", "toast")
         self._close = on_close
-        text = label(message.text, "strong" if message.hint else "", wrap=True)
-        text.setAccessibleName(f"{message.text} {message.hint}")
-        make_reachable(text)
-        lines: list[Any] = [text]
-        if message.hint:
-            lines.append(label(message.hint, "muted", wrap=True))
-        buttons = []  # No mnemonics: they would clash with those of the page or another toast.
+        row = self.layout()  # Its buttons have no mnemonics, which would clash with those of the page.
         if message.action:
-            action = message.action
-            buttons.append(
-                button(action.text, "toast.action", kind="link", on_click=lambda: self._run_action(action))
-            )
-        if message.details:
-            self._details = named(QPlainTextEdit(message.details), "toast.details_text", _("Details"))
-            self._details.setReadOnly(True)
-            self._details.setFixedHeight(150)
-            self._details.hide()
-            lines.append(self._details)
-            buttons.append(button(_("Details"), "toast.details", kind="link", on_click=self._toggle_details))
+            row.addWidget(button(message.action.text, "toast.action", kind="link", on_click=self._run_action))
         if message.is_persistent:
-            buttons.append(button(_("Copy"), "toast.copy", kind="link", on_click=self._copy))
-        tone = message.tone or "accent"
-        layout = hbox(
-            IconLabel(TONE_ICONS.get(tone, "info"), tone, 20),
-            vbox(*lines, gap=2),
-            *buttons,
-            icon_button("close", "toast.close", _("Dismiss notification"), lambda: self._close(self)),
-            gap=10,
-            margins=(14, 4, 8, 4),
-            stretch=1,
-        )
-        self.setLayout(layout)
-        if not message.is_persistent:
-            seconds = ACTION_TOAST_DURATION_S if message.action else TOAST_DURATION_S
-            QTimer.singleShot(seconds * 1000, self, lambda: self._close(self))
+            row.addWidget(button(_("Details"), "toast.details", kind="link", on_click=self._show_details))
+        close = icon_button("close", "toast.close", _("Dismiss notification"), lambda: on_close(self))
+        close.setFixedSize(MESSAGE_HEIGHT, MESSAGE_HEIGHT)
+        row.addWidget(close)
+        seconds = LONG_TOAST_DURATION_S if message.action or message.is_problem else TOAST_DURATION_S
+        self._timer = QTimer(self, singleShot=True, interval=seconds * 1000)
+        self._timer.timeout.connect(lambda: on_close(self))
 
-    def _run_action(self, action: ToastAction) -> None:
+    def set_on_top(self, is_on_top: bool) -> None:
+        """Show or hide the toast. A hidden warning waits to be read, but an action expires regardless."""
+        self.setVisible(is_on_top)
+        if not is_on_top and not self.message.action:
+            self._timer.stop()
+        elif not self.message.is_persistent and not self._timer.isActive():
+            self._timer.start()
+
+    def _run_action(self) -> None:
         self._close(self)
-        action.run()
+        if self.message.action:
+            self.message.action.run()
 
-    def _toggle_details(self) -> None:
-        self._details.setVisible(not self._details.isVisible())
-
-    def _copy(self) -> None:
-        message = self.message
-        parts = (message.text, message.hint, message.details)
-        QGuiApplication.clipboard().setText("\n".join(part for part in parts if part))
+    def _show_details(self) -> None:
+        """Open the whole message above the toast, with a button that copies it."""
+        parts = (self.message.text, self.message.hint, self.message.details)
+        text = "\n".join(filter(None, parts))
+        view = named(QPlainTextEdit(text), "toast.details_text", _("Details"))
+        view.setReadOnly(True)
+        copy = button(_("Copy"), "toast.copy", on_click=lambda: QGuiApplication.clipboard().setText(text))
+        popup = Card(view, hbox(None, copy), padding=12, role="popover")
+        popup.setParent(self, Qt.WindowType.Popup)
+        popup.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+        popup.resize(DETAILS_SIZE)
+        popup.move(self.mapToGlobal(QPoint(0, -DETAILS_SIZE.height())))
+        popup.show()
+        view.setFocus()
 
 
 class ToastArea(QWidget):
-    """The stack of toasts at the bottom of a window. Put it in the layout so that it covers no controls."""
+    """Shows a window's newest toast, at the left of a strip of constant height.
+
+    Primary buttons are on the right, so an Undo never appears where one of them was or will be.
+    """
 
     def __init__(self, window: QWidget, messages: Notifier) -> None:
         super().__init__(window)
-        self._box = vbox(gap=6, margins=(16, 6, 16, 10))
+        self.setFixedHeight(MESSAGE_HEIGHT)
+        self._box = hbox(None, gap=0)
         self.setLayout(self._box)
         self._toasts: list[Toast] = []
         messages.posted.connect(self._show)
         messages.resolved.connect(self._dismiss_source)
         window.installEventFilter(self)
-        self.hide()
 
-    def visible_toasts(self) -> tuple[Toast, ...]:
-        """Return the toasts on screen, oldest first."""
+    def open_toasts(self) -> tuple[Toast, ...]:
+        """Return the toasts, oldest first. The last is on screen, and the others return when it closes."""
         return tuple(self._toasts)
 
     def _show(self, message: Notification) -> None:
-        for toast in self.visible_toasts():
-            if (toast.message.text, toast.message.source) == (message.text, message.source):
-                self._close(toast)  # replace a duplicate
+        for toast in self.open_toasts():
+            if _replaces(message, toast.message):
+                self._close(toast)
         transient = [toast for toast in self._toasts if not toast.message.is_persistent]
-        if len(self._toasts) >= MAX_VISIBLE_TOASTS:
+        if len(self._toasts) >= MAX_OPEN_TOASTS:
             self._close((transient or self._toasts)[0])
-        toast = Toast(message, self._close, self)
+        toast = Toast(message, self._close)
         self._toasts.append(toast)
-        self._box.addWidget(toast)
-        self.show()
-        announce(toast, f"{message.text} {message.hint}")
+        self._box.insertWidget(0, toast)
+        self._show_newest()
+        if not message.is_problem:  # A banner announces those itself.
+            announce(toast, message.full_text)
+
+    def _show_newest(self) -> None:
+        for toast in self._toasts:
+            toast.set_on_top(toast is self._toasts[-1])
 
     def _close(self, toast: Toast) -> None:
         if toast in self._toasts:
@@ -211,23 +223,34 @@ class ToastArea(QWidget):
             self._box.removeWidget(toast)
             toast.hide()
             toast.deleteLater()
-            self.setVisible(bool(self._toasts))
+            self._show_newest()
 
     def _dismiss_source(self, source: str) -> None:
-        for toast in self.visible_toasts():
+        for toast in self.open_toasts():
             if toast.message.source == source or (source == CONNECTION_SOURCE and toast.message.disconnected):
                 self._close(toast)
 
     def clear(self) -> None:
         """Dismiss all toasts. They remain in the history."""
-        for toast in self.visible_toasts():
+        for toast in self.open_toasts():
             self._close(toast)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Dismiss the newest toast on Esc."""
+        """Follow the window's width, and dismiss the newest toast on Esc."""
+        if isinstance(event, QResizeEvent):
+            self.setMaximumWidth(max(round(event.size().width() * MAX_WIDTH_FRACTION), DETAILS_SIZE.width()))
         # The focused widget gets keys first, so this sees only an unhandled Esc.
         key = event.key() if isinstance(event, QKeyEvent) else None
         if event.type() == QEvent.Type.KeyPress and key == Qt.Key.Key_Escape and self._toasts:
             self._close(self._toasts[-1])
             return True
         return False
+
+
+def _replaces(new: Notification, old: Notification) -> bool:
+    """Return whether `old` is no longer worth returning to once `new` has been shown."""
+    if (new.text, new.source) == (old.text, old.source):
+        return True
+    if old.action:
+        return new.action is not None  # Otherwise a double click would undo two things.
+    return not old.is_problem

@@ -21,7 +21,16 @@ from PySide6.QtCore import (
     Qt,
     Signal,
 )
-from PySide6.QtGui import QColor, QFont, QFontMetrics, QKeyEvent, QPainter, QResizeEvent, QShowEvent
+from PySide6.QtGui import (
+    QColor,
+    QFont,
+    QFontMetrics,
+    QHelpEvent,
+    QKeyEvent,
+    QPainter,
+    QResizeEvent,
+    QShowEvent,
+)
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QHeaderView,
@@ -29,6 +38,7 @@ from PySide6.QtWidgets import (
     QStyledItemDelegate,
     QStyleOptionViewItem,
     QTableView,
+    QToolTip,
     QWidget,
 )
 
@@ -39,8 +49,8 @@ ROW_HEIGHT = 40
 PADDING = 11  # on each side of cells and headers: 3 from Qt and 8 from the style sheet
 CELL_EXTRA_WIDTH = 2 * PADDING + 18  # padding plus a pill's rounded ends
 TONE_ROLE = Qt.ItemDataRole.UserRole + 1
-MAX_RESIZE_FRACTION = 0.5  # of a column's nominal width
-MIN_STRETCH_WIDTH = 180  # reserved for a stretch column before fixed columns grow
+TEXT_EXTRA_WIDTH = 2 * PADDING + 4
+MIN_STRETCH_WIDTH = 150  # The table scrolls rather than elide a stretch column's text to less.
 MAX_PREFERRED_WIDTH = 480  # per column, in pixels
 MEASURED_ROWS = 50
 
@@ -55,10 +65,10 @@ class Column(Generic[Row]):
 
     Attributes:
         text: Returns a cell's displayed and accessible text.
-        width: Nominal width in pixels, which may grow to fit. 0 takes an equal share of the remaining space.
+        width: Nominal width in pixels; longer text may be elided. 0 takes a share of the remaining space.
         tone: If set, cells are drawn as pills in the returned palette colour.
         key: The sort key. Defaults to the case-folded text.
-        tip: Returns a cell's tooltip.
+        tip: Returns a cell's tooltip. By default, an elided cell shows its text.
         presorted: Rows are supplied in this column's order, as people are in the school's name order.
     """
 
@@ -210,6 +220,15 @@ def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
     return side | Qt.AlignmentFlag.AlignVCenter
 
 
+def _grow_towards(widths: dict[int, int], targets: dict[int, int], available: int) -> None:
+    """Widen columns towards their targets, sharing the spare width evenly (max-min fairness)."""
+    short = [number for number, target in targets.items() if target > widths[number]]
+    short.sort(key=lambda number: targets[number] - widths[number])
+    for position, number in enumerate(short):
+        share = max(available - sum(widths.values()), 0) // (len(short) - position)
+        widths[number] = min(targets[number], widths[number] + share)
+
+
 class PillDelegate(QStyledItemDelegate):
     """Paints cells that have a tone as coloured status pills."""
 
@@ -250,6 +269,16 @@ class PillDelegate(QStyledItemDelegate):
         painter.drawText(box, Qt.AlignmentFlag.AlignCenter, elided)
         painter.restore()
 
+    def helpEvent(
+        self, event: QHelpEvent, view: QAbstractItemView, option: QStyleOptionViewItem, index: Index
+    ) -> bool:
+        """Show the text of an elided cell that has no tooltip of its own."""
+        has_tip = not index.isValid() or index.data(Qt.ItemDataRole.ToolTipRole)
+        if has_tip or super().sizeHint(option, index).width() <= option.rect.width():
+            return super().helpEvent(event, view, option, index)
+        QToolTip.showText(event.globalPos(), plain_tooltip(index.data()), view)
+        return True
+
     def sizeHint(self, option: QStyleOptionViewItem, index: Index) -> QSize:
         return QSize(super().sizeHint(option, index).width() + 24, ROW_HEIGHT)
 
@@ -277,7 +306,7 @@ class Table(QTableView, Generic[Row]):
         super().__init__()
         named(self, object_name, accessible_name)
         self._identity = identity
-        self._widths: dict[int, int] = {}
+        self._widths: dict[int, int] = {}  # as last set here; any other width is the user's
         self._preferred_width = 0  # pixels needed to show all but very long texts
         self._max_rows = 0  # height limit in rows; 0 leaves the height to the layout
         self.rows = RowsModel(columns, self, identity=identity)
@@ -299,12 +328,6 @@ class Table(QTableView, Generic[Row]):
         header.setHighlightSections(False)
         header.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         header.setResizeContentsPrecision(MEASURED_ROWS)
-        for number, column in enumerate(self.rows.columns):
-            if column.width:
-                header.setSectionResizeMode(number, QHeaderView.ResizeMode.Interactive)
-                header.resizeSection(number, column.width)
-            else:
-                header.setSectionResizeMode(number, QHeaderView.ResizeMode.Stretch)
         if sortable:
             header.setSortIndicatorClearable(True)
             header.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)  # unsorted until a header is clicked
@@ -353,45 +376,48 @@ class Table(QTableView, Generic[Row]):
         chrome = self.verticalScrollBar().sizeHint().width() + 2 * self.frameWidth()
         return QSize(self._preferred_width + chrome, super().sizeHint().height())
 
-    def _resize_columns(self) -> None:
-        """Grow fixed-width columns to fit their text, using the spare width.
+    def setColumnHidden(self, column: int, hide: bool) -> None:
+        super().setColumnHidden(column, hide)
+        self._resize_columns()
 
-        If not everything fits, no column grows by more than half, and muted columns give up to half their
-        width to stretch columns. A titled column always fits its title, and an untitled one its content.
+    def _resize_columns(self) -> None:
+        """Give each column a readable width, even if the table must then scroll, and share out the rest.
+
+        Spare width goes first to elided text, then to nominal widths, and last to the stretch columns.
         Columns that the user has resized are left alone.
         """
-        header, columns = self.horizontalHeader(), self.rows.columns
+        header = self.horizontalHeader()
         available = self.viewport().width()
-        needed = [
-            max(self._content_width(column), header.sectionSizeHint(index))
-            for index, column in enumerate(columns)
-        ]
-        preferred = [max(need, column.width) for need, column in zip(needed, columns, strict=True)]
-        self._preferred_width = sum(min(width, MAX_PREFERRED_WIDTH) for width in preferred)
-        max_growth = MAX_RESIZE_FRACTION if sum(preferred) > available else available
-        base_widths = [
-            max(column.width, self.title_width(number))
-            if column.title and column.width
-            else min(need, round(column.width * (1 + MAX_RESIZE_FRACTION)))
-            for number, (column, need) in enumerate(zip(columns, needed, strict=True))
-        ]
-        spare = available - sum(
-            width or min(need, MIN_STRETCH_WIDTH) for width, need in zip(base_widths, needed, strict=True)
-        )
-        squeezed = spare < 0 < available - sum(base_widths)  # otherwise it scrolls horizontally
-        for number, column in enumerate(columns):
-            if column.width and header.sectionSize(number) == self._widths.get(number, column.width):
-                delta = 0
-                if column.title and spare > 0:
-                    delta = max(
-                        0, min(needed[number] - base_widths[number], round(column.width * max_growth), spare)
-                    )
-                elif column.muted and column.tone is None and squeezed:
-                    min_width = max(round(column.width * MAX_RESIZE_FRACTION), header.sectionSizeHint(number))
-                    delta = max(spare, min(min_width - column.width, 0))
-                spare -= delta
-                self._widths[number] = base_widths[number] + delta
-                header.resizeSection(number, self._widths[number])
+        columns: dict[int, Column[Row]] = {}
+        for number, column in enumerate(self.rows.columns):
+            size = header.sectionSize(number)
+            if header.isSectionHidden(number):
+                continue
+            if self._widths.get(number, size) == size:
+                columns[number] = column
+            else:
+                available -= size
+        needed = {number: self._needed_width(number) for number in columns}
+        capped = {number: min(need, MAX_PREFERRED_WIDTH) for number, need in needed.items()}
+        nominal = {number: column.width for number, column in columns.items()}
+        stretched = {number: available for number, column in columns.items() if not column.width}
+        widths = {number: self._readable_width(number, needed[number]) for number in columns}
+        for targets in (capped, nominal, needed, stretched):
+            _grow_towards(widths, targets, available)
+        self._preferred_width = sum(max(capped[number], nominal[number]) for number in columns)
+        self._widths |= widths
+        for number, width in widths.items():
+            header.resizeSection(number, width)
+
+    def _needed_width(self, number: int) -> int:
+        return max(self._content_width(self.rows.columns[number]), self.title_width(number))
+
+    def _readable_width(self, number: int, needed: int) -> int:
+        """Return a column's minimum width. Headings, numbers and pills are never elided."""
+        column = self.rows.columns[number]
+        is_prose = column.tone is None and not column.right
+        limit = (column.width or MIN_STRETCH_WIDTH) if is_prose else MAX_PREFERRED_WIDTH
+        return max(min(needed, limit), self.title_width(number), self.horizontalHeader().minimumSectionSize())
 
     def title_width(self, number: int) -> int:
         """Return the pixels that a column's title needs, without the square that Qt adds for a sort arrow."""
@@ -403,7 +429,8 @@ class Table(QTableView, Generic[Row]):
         """Measure a column's text directly. Qt's own measurement queries a dozen roles per cell."""
         metrics = QFontMetrics(strong_font(self.font()) if column.strong else self.font())
         texts = [column.text(row) for row in self.rows.rows[:MEASURED_ROWS]]
-        return max(map(metrics.horizontalAdvance, texts), default=0) + CELL_EXTRA_WIDTH
+        padding = TEXT_EXTRA_WIDTH if column.tone is None else CELL_EXTRA_WIDTH
+        return max(map(metrics.horizontalAdvance, texts), default=0) + padding
 
     def fit_to_rows(self, max_rows: int = 12) -> None:
         """Fix the height to fit up to `max_rows` rows, so that the page scrolls instead of the table."""

@@ -19,6 +19,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from lms_desktop.i18n import N_
 from lms_desktop.resources import resource
+from lms_desktop.views.widgets.mnemonics import MnemonicStyle
 
 POINT_SIZE = 10.5
 FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter")
@@ -180,11 +181,9 @@ def course_colour(course: int, colour: int | None) -> str:
 
 
 def make_application() -> QApplication:
-    """Create the QApplication with the Fusion style and the UI font. Call it only once.
-
-    The style is passed as an argument because wrapping the result of `setStyle` costs PySide 7 ms.
-    """
-    app = QApplication(["lms-desktop", "-style", "Fusion"])
+    """Create the QApplication with the Fusion style and the UI font. Call it only once."""
+    app = QApplication(["lms-desktop"])
+    app.setStyle(MnemonicStyle(app))
     app.setQuitOnLastWindowClosed(False)
     for weight in ("Regular", "Medium", "SemiBold"):
         QFontDatabase.addApplicationFont(str(resource("fonts", f"Inter-{weight}.otf")))

@@ -11,7 +11,7 @@ from PySide6.QtCore import QObject, QTimer, Signal
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.views.widgets.common import Banner
+from lms_desktop.views.widgets.status_bar import StatusMessage
 
 if TYPE_CHECKING:
     from lms_desktop.client.link import Event
@@ -28,7 +28,7 @@ class EventBridge(QObject):
     received = Signal(object)
 
 
-class UnsyncedWorkBanner(Banner):
+class UnsyncedWorkBanner(StatusMessage):
     """Warns about unsynced work and re-emits node status as `status_changed`."""
 
     status_changed = Signal(object)

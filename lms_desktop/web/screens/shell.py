@@ -71,7 +71,8 @@ async def unsent(app: App) -> Element | None:
     entries = (
         row(
             upload.title,
-            upload.error or (_("Draft") if upload.held else _("Keep this page open until it is sent.")),
+            upload.error
+            or (_("Not submitted yet") if upload.held else _("Keep this page open until it is sent.")),
             link("assignment", upload.assignment),
             "upload",
             pill(_("Not submitted"), "danger"),

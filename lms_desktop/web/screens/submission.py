@@ -64,7 +64,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
         _("Add the files of your last version"), call("submission.reuse_files", **key), kind="quiet"
     )
     text = await app.load_draft(f"answer/{assignment}")  # if the assignment used to ask for text
-    typed = text and disclosure(_("Draft"), h("p.verbatim", text))
+    typed = text and disclosure(_("Unsubmitted text"), h("p.verbatim", text))
     if not uploads:
         return h("form.stack", typed, pickers, reuse)
     draft = f"note/{assignment}"

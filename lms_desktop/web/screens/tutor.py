@@ -127,7 +127,7 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
         session.supports(CHECK_WORK)
         and h("div.actions", button(_("Check my work"), call("tutor.check_work", topic=topic))),
         h("p.muted", _("Course staff can read your conversations with the tutor.")),
-        disclosure(_("Get help now"), _help(get_safety_message(session), topic, "")),
+        disclosure(_("Unsafe or in crisis? Get help"), _help(get_safety_message(session), topic, "")),
         subtitle=subject.content.title,
         back=link("tutor"),
     )

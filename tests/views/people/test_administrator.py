@@ -190,8 +190,8 @@ def test_invalid_roster_file_shows_error(ines: Actor, tmp_path: Path) -> None:
     wrong = tmp_path / "wrong.csv"
     wrong.write_text("a,b\n")
     ines.page.import_file(wrong)
-    ines.wait_until(lambda: ines.window.toasts.visible_toasts())
-    (toast,) = ines.window.toasts.visible_toasts()
+    ines.wait_until(lambda: ines.window.toasts.open_toasts())
+    (toast,) = ines.window.toasts.open_toasts()
     assert toast.message.is_persistent
     assert "wrong.csv" in toast.message.text
     assert not toast.message.details

@@ -178,14 +178,14 @@ def test_draft_says_that_it_is_local_and_discard_can_be_undone(open_app: OpenApp
     dialog = open_form(omar, AnnouncementDialog, None)
     assert "this computer only" not in omar.visible_text(dialog)
     dialog.text.set_value("An hour of work")
-    assert "Draft saved on this computer only" in omar.visible_text(dialog)
+    assert "Autosaved on this computer" in omar.visible_text(dialog)
     dialog.cancel_button.click()
     omar.press("toast.action")
     dialog = open_form(omar, AnnouncementDialog, None)
     assert dialog.text.value() == "An hour of work"
     dialog.cancel_button.click()
     dialog = open_form(omar, AnnouncementDialog, None)
-    omar.press("draft.undo")
+    omar.press("autosave.undo")
     assert dialog.text.value() == "An hour of work"
 
 
@@ -362,13 +362,13 @@ def test_grading_form_shows_sync_state_and_clears_fixed_error(open_app: OpenApp)
     navigate(omar, "grading", publish(omar))
     omar.type("grading.points", "9999")
     omar.page.move_selection(1)
-    assert omar.window.toasts.visible_toasts()
+    assert omar.window.toasts.open_toasts()
     omar.page.move_selection(-1)
     omar.type("grading.points", "7")
-    assert not omar.window.toasts.visible_toasts()
-    assert "Draft saved on this computer" in omar.visible_text()
+    assert not omar.window.toasts.open_toasts()
+    assert "Your changes are kept on this computer" in omar.visible_text()
     omar.page.on_leave()  # sends the draft
-    assert "Draft saved on this computer" in omar.visible_text()
+    assert "Your changes are kept on this computer" in omar.visible_text()
     omar.wait_for_text("Draft synced")
 
 
@@ -388,6 +388,6 @@ def test_errors_are_dismissed_when_resolved(open_app: OpenApp) -> None:
         (InvalidInputError("Damaged."), lambda: navigate(zofia, "my_submissions")),
     ):
         zofia.run(zofia.page.tasks.start(fail(error), key="open"))
-        assert zofia.window.toasts.visible_toasts()
+        assert zofia.window.toasts.open_toasts()
         resolve()
-        assert not zofia.window.toasts.visible_toasts()
+        assert not zofia.window.toasts.open_toasts()

@@ -315,7 +315,7 @@ def test_lock_clears_keys_and_page_and_unlock_restores_them(mia: Actor, school) 
     mia.window.messages.info("Only Mia may read this")
     mia.press_keys("Ctrl+L")
     mia.wait_until(lambda: session.locked)
-    assert not mia.window.toasts.visible_toasts()
+    assert not mia.window.toasts.open_toasts()
     assert mia.window.shell.page is None
     assert "Grades" not in mia.visible_text()
     lock = mia.window.findChild(LockView)

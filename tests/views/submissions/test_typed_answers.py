@@ -19,7 +19,7 @@ def start_typing(zofia: Actor) -> int:
     assignment = publish(zofia)
     edit(zofia, assignment, submission_type=SubmissionType.TEXT)
     navigate(zofia, "assignment", assignment)
-    zofia.wait_for_text("Course staff can read and collect your draft")
+    zofia.wait_for_text("Course staff can read and collect your work")
     zofia.type("submission.answer", "Mars and Venus")
     return assignment
 

@@ -6,7 +6,7 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QLabel, QPlainTextEdit, QPushButton, QSizePolicy, QWidget
+from PySide6.QtWidgets import QPlainTextEdit, QPushButton, QSizePolicy, QWidget
 
 from lms_desktop.client.errors import (
     InvalidFileError,
@@ -17,15 +17,17 @@ from lms_desktop.client.errors import (
 from lms_desktop.views.widgets.common import button, vbox
 from lms_desktop.views.widgets.notifications import (
     MAX_HISTORY,
-    MAX_VISIBLE_TOASTS,
+    MAX_OPEN_TOASTS,
     Notifier,
     ToastAction,
     ToastArea,
     describe_error,
 )
+from lms_desktop.views.widgets.status_bar import TwoLineLabel
 from lms_desktop.views.widgets.tasks import TaskScope
-from tests.views.accessibility import find_label_problems, find_mnemonic_clashes
-from tests.views.runner import Runner, find
+from tests.views.accessibility import find_clipped_widgets, find_label_problems, find_mnemonic_clashes
+from tests.views.barrier import wait_for_layout
+from tests.views.runner import Runner, find, visible_text
 
 
 @pytest.fixture
@@ -44,7 +46,7 @@ def window(themed_app, qtbot) -> QWidget:
 
 def test_expected_error_shows_message_location_and_hint(window: QWidget) -> None:
     window.route.error(InvalidFileError("The file is empty.", location="essay.pdf", hint="Save it again."))
-    (toast,) = window.toasts.visible_toasts()
+    (toast,) = window.toasts.open_toasts()
     assert toast.message.text == "The file is empty (essay.pdf)."
     assert toast.message.hint == "Save it again."
     assert not toast.message.details
@@ -55,7 +57,7 @@ def test_unexpected_error_hides_copyable_traceback_behind_details(window: QWidge
         raise KeyError("passport")
     except KeyError as error:
         window.route.error(error)
-    (toast,) = window.toasts.visible_toasts()
+    (toast,) = window.toasts.open_toasts()
     assert "Traceback" not in toast.message.text + toast.message.hint
     assert not [text for text in window.findChildren(QPlainTextEdit) if text.isVisible()]
     find(window, "toast.details").click()
@@ -69,26 +71,24 @@ def test_error_toasts_take_no_mnemonic_from_the_page_or_each_other(window: QWidg
     window.work.setText("&Create")
     for source in ("first", "second"):
         window.route.error(KeyError("passport"), source)
-    qtbot.waitUntil(lambda: [toast.isVisible() for toast in window.toasts.visible_toasts()] == [True, True])
+    qtbot.waitUntil(lambda: [toast.isVisible() for toast in window.toasts.open_toasts()] == [False, True])
     assert find_mnemonic_clashes(window) == []
 
 
 def test_notices_expire_and_errors_persist(window: QWidget) -> None:
-    window.route.success("Saved")
     window.route.error(NodeUnreachableError("The service does not answer."))
-    stays = [toast.message.is_persistent for toast in window.toasts.visible_toasts()]
-    assert stays == [False, True]
+    window.route.success("Saved")
+    stays = [toast.message.is_persistent for toast in window.toasts.open_toasts()]
+    assert stays == [True, False]
 
 
 def test_escape_closes_the_newest_message(window: QWidget) -> None:
     window.route.error(NodeUnreachableError("The service does not answer."))
     window.route.error(InvalidFileError("The file is empty."))
     QTest.keyClick(window, Qt.Key.Key_Escape)
-    assert [toast.message.text for toast in window.toasts.visible_toasts()] == [
-        "The service does not answer."
-    ]
+    assert [toast.message.text for toast in window.toasts.open_toasts()] == ["The service does not answer."]
     QTest.keyClick(window, Qt.Key.Key_Escape)
-    assert not window.toasts.visible_toasts()
+    assert not window.toasts.open_toasts()
 
 
 def test_error_is_dismissed_when_same_task_succeeds(window: QWidget, run: Runner) -> None:
@@ -104,11 +104,11 @@ def test_error_is_dismissed_when_same_task_succeeds(window: QWidget, run: Runner
 
     run(tasks.start(read()))
     run(tasks.start(other()))
-    assert [toast.message.text for toast in window.toasts.visible_toasts()] == [
+    assert [toast.message.text for toast in window.toasts.open_toasts()] == [
         "Line 1: the column name is missing."
     ]
     run(tasks.start(read()))
-    assert not window.toasts.visible_toasts()
+    assert not window.toasts.open_toasts()
     assert len(window.route.history) == 1, "the error must stay in the history"
 
 
@@ -117,42 +117,64 @@ def test_signed_out_error_is_not_shown(window: QWidget, run: Runner) -> None:
         raise SignedOutError("Your session is locked.")
 
     run(TaskScope(window.route).start(read()))
-    assert not window.toasts.visible_toasts()
+    assert not window.toasts.open_toasts()
     assert not window.route.history
 
 
-def test_toast_limit_evicts_notices_before_errors(window: QWidget) -> None:
+def texts(window: QWidget) -> list[str]:
+    return [toast.message.text for toast in window.toasts.open_toasts()]
+
+
+def test_toast_limit_evicts_warnings_before_errors(window: QWidget) -> None:
     window.route.error(NodeUnreachableError("The service does not answer."))
-    for number in range(MAX_VISIBLE_TOASTS + 3):
-        window.route.info(f"note {number}")
-    shown = [toast.message.text for toast in window.toasts.visible_toasts()]
-    assert len(shown) == MAX_VISIBLE_TOASTS
-    assert shown[0] == "The service does not answer."
+    for number in range(MAX_OPEN_TOASTS + 3):
+        window.route.warning(f"warning {number}")
+    assert len(texts(window)) == MAX_OPEN_TOASTS
+    assert texts(window)[0] == "The service does not answer."
     for number in range(MAX_HISTORY + 5):
         window.route.info(f"more {number}")
     assert len(window.route.history) == MAX_HISTORY
 
 
-def test_toasts_do_not_overlap_content(window: QWidget, qtbot) -> None:
-    window.route.success("Submitted", hint="Safe on three machines.")
-    window.route.error(NodeUnreachableError("It does not answer.", hint="Wait a moment and try again. " * 9))
-    for size in ((1366, 768), (640, 360)):
-        window.resize(*size)
-        qtbot.waitUntil(lambda: window.layout().geometry().size() == window.size())
-        first, second = (toast.geometry() for toast in window.toasts.visible_toasts())
-        assert first.bottom() < second.top()
-        assert window.work.geometry().bottom() < window.toasts.geometry().top()
-        assert window.rect().contains(window.toasts.geometry())
-        for text in window.toasts.findChildren(QLabel):
-            assert text.height() >= text.heightForWidth(text.width()), "text is clipped"
-    window.toasts.clear()
-    qtbot.waitUntil(lambda: window.work.height() == window.height())
+def test_problem_returns_when_the_newer_toast_closes_but_a_confirmation_does_not(window: QWidget) -> None:
+    window.route.warning("One file was skipped.")
+    window.route.success("Imported")
+    window.route.success("Published")
+    assert visible_text(window).split() == ["Published"]
+    find(window, "toast.close").click()
+    assert visible_text(window).strip() == "One file was skipped."
+
+
+def test_double_click_cannot_undo_an_earlier_action(window: QWidget) -> None:
+    window.route.info("Page deleted", action=ToastAction("Undo", lambda: None))
+    window.route.info("Synced")
+    assert texts(window) == ["Page deleted", "Synced"]
+    window.route.info("Quiz deleted", action=ToastAction("Undo", lambda: None))
+    assert texts(window) == ["Quiz deleted"]
+
+
+@pytest.mark.parametrize("size", [(1366, 768), (640, 360)])
+def test_long_error_takes_two_lines_below_the_content(window: QWidget, run: Runner, size) -> None:
+    window.resize(*size)
+    run(wait_for_layout())
+    content = window.work.geometry()
+    hint = "Wait a moment and try again. " * 20
+    window.route.error(NodeUnreachableError("It does not answer.", hint=hint))
+    run(wait_for_layout())
+    assert window.work.geometry() == content
+    assert content.bottom() < window.toasts.geometry().top()
+    assert find_clipped_widgets(window) == []
+    first, second = window.toasts.findChild(TwoLineLabel).lines()
+    assert first.startswith("It does not answer. Wait")
+    assert second.endswith("…")
+    find(window, "toast.details").click()
+    assert hint in find(window, "toast.details_text").toPlainText()
 
 
 def test_duplicate_messages_are_shown_once(window: QWidget) -> None:
     for _ in range(3):
         window.route.error(NodeUnreachableError("It does not answer."))
-    assert len(window.toasts.visible_toasts()) == 1
+    assert len(window.toasts.open_toasts()) == 1
 
 
 def test_error_is_dismissed_on_retry(window: QWidget, run: Runner) -> None:
@@ -165,9 +187,9 @@ def test_error_is_dismissed_on_retry(window: QWidget, run: Runner) -> None:
         await ended.wait()
 
     run(tasks.start(send(), busy=send_button))
-    assert window.toasts.visible_toasts()
+    assert window.toasts.open_toasts()
     retry = tasks.start(send(), busy=send_button)
-    run.until(lambda: not window.toasts.visible_toasts())
+    run.until(lambda: not window.toasts.open_toasts())
     assert not retry.done()
     ended.set()
     run(retry)
@@ -178,7 +200,7 @@ def test_action_runs_and_dismisses_its_toast(window: QWidget) -> None:
     window.route.info("Cut off", action=ToastAction("Discard", lambda: done.append(True)))
     find(window, "toast.action").click()
     assert done == [True]
-    assert not window.toasts.visible_toasts()
+    assert not window.toasts.open_toasts()
 
 
 def test_toast_buttons_have_accessible_names(window: QWidget) -> None:

@@ -3,12 +3,13 @@
 from dataclasses import dataclass
 
 import pytest
-from PySide6.QtCore import Qt
+from PySide6.QtCore import QEvent, Qt
+from PySide6.QtGui import QHelpEvent
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QApplication, QToolTip, QWidget
 
 from lms_desktop.views.widgets.common import vbox
-from lms_desktop.views.widgets.tables import MEASURED_ROWS, TONE_ROLE, Column, RowsModel, Table
+from lms_desktop.views.widgets.tables import MEASURED_ROWS, PADDING, TONE_ROLE, Column, RowsModel, Table
 
 
 @dataclass(frozen=True)
@@ -105,38 +106,65 @@ def test_status_badge_has_accessible_text(table: Table[Student]) -> None:
     assert not table.grab().isNull()
 
 
-@pytest.mark.parametrize(("width", "fits"), [(700, True), (300, False)])
-def test_column_widens_to_fit_text_when_space_allows(themed_app, qtbot, width: int, fits: bool) -> None:
-    name = Column("Name", lambda student: student.name)
-    when = Column("Date", lambda student: "yesterday, 23:57", 100)
-    long = Column("Activity", lambda student: "a text without an end " * 20, 100)
-    columns = [name, when, long]
-    table: Table[Student] = Table("test.when", "Attempts", columns, identity=lambda student: student.number)
+def show_table(qtbot, columns: list[Column[Student]], width: int) -> Table[Student]:
+    table: Table[Student] = Table("test.widths", "Widths", columns, identity=lambda student: student.number)
     qtbot.addWidget(table)
     table.resize(width, 200)
     table.set_rows(STUDENTS)
     table.show()
-    needed = table.fontMetrics().horizontalAdvance("yesterday, 23:57") + 2 * 8
-    assert (table.columnWidth(1) >= needed) == fits
-    assert table.columnWidth(2) == (150 if fits else 100)
+    return table
+
+
+def fits(table: Table[Student], column: int) -> bool:
+    text = table.rows.index(0, column).data()
+    return table.columnWidth(column) >= table.fontMetrics().horizontalAdvance(text) + 2 * PADDING
+
+
+@pytest.mark.parametrize(("width", "has_room"), [(700, True), (300, False)])
+def test_column_widens_to_fit_text_when_space_allows(qtbot, width: int, has_room: bool) -> None:
+    name = Column("Name", lambda student: student.name)
+    when = Column("Date", lambda student: "yesterday, 23:57", 100)
+    long = Column("Activity", lambda student: "a text without an end " * 20, 100)
+    table = show_table(qtbot, [name, when, long], width)
+    assert fits(table, 0)
+    assert fits(table, 1) == has_room
+    assert table.horizontalHeader().length() == table.viewport().width()
     table.setColumnWidth(1, 60)
     table.set_rows(STUDENTS[:2])
     assert table.columnWidth(1) == 60
 
 
-def test_muted_column_shrinks_before_title(themed_app, qtbot) -> None:
-    title = Column("Name", lambda student: f"{student.name}, of the second class")
-    course = Column("Course", lambda student: "Introduction to Algorithms", 170, muted=True)
-    points = Column("Points", lambda student: "18 / 20", 110)
-    table: Table[Student] = Table(
-        "test.narrow", "Grades", [title, course, points], identity=lambda student: student.number
-    )
-    qtbot.addWidget(table)
-    table.resize(380, 200)
-    table.set_rows(STUDENTS)
-    table.show()
-    assert table.columnWidth(0) > table.columnWidth(1)
-    assert table.columnWidth(2) == 110
+def test_wide_table_scrolls_instead_of_squeezing_its_columns(qtbot) -> None:
+    columns = [
+        Column("Name", lambda student: f"{student.name} Andersen"),
+        Column("Course", lambda student: "Marine Biology", 170, muted=True),
+        Column("Time since last contact", lambda student: "0 s", 60),
+        Column("Points", lambda student: "1,018.5 / 2,000", 60, right=True),
+        Column("Status", lambda student: "Returned for resubmission", 90, tone=lambda student: "warning"),
+    ]
+    table = show_table(qtbot, columns, 380)
+    qtbot.waitUntil(table.horizontalScrollBar().isVisible)
+    for number in range(len(columns)):
+        assert fits(table, number)
+        assert table.columnWidth(number) >= table.title_width(number)
+
+
+def test_hidden_column_gives_up_its_width(qtbot) -> None:
+    table = show_table(qtbot, COLUMNS, 500)
+    table.setColumnHidden(1, True)
+    assert table.horizontalHeader().length() == table.viewport().width()
+    table.setColumnHidden(1, False)
+    assert table.columnWidth(1) == 80
+    assert table.horizontalHeader().length() == table.viewport().width()
+
+
+def test_elided_cell_shows_its_text_as_a_tooltip(qtbot) -> None:
+    text = "a text without an end " * 20
+    table = show_table(qtbot, [Column("Activity", lambda student: text)], 300)
+    point = table.visualRect(table.rows.index(0, 0)).center()
+    QApplication.sendEvent(table.viewport(), QHelpEvent(QEvent.Type.ToolTip, point, table.mapToGlobal(point)))
+    assert QToolTip.text() == text
+    QToolTip.hideText()
 
 
 def test_wide_table_limits_model_data_calls(themed_app, qtbot, monkeypatch) -> None:

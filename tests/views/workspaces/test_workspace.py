@@ -180,7 +180,7 @@ def test_header_does_not_show_another_assignments_status(open_app: OpenApp, tmp_
     zofia.page.submit_panel.selection.add_files([write(tmp_path / "a.txt")])
     zofia.wait_until(lambda: "Not submitted yet" in status.text())
     navigate(zofia, "assignment", second)
-    assert "Draft in another assignment" in status.text()
+    assert "Other work not submitted" in status.text()
 
 
 def test_student_is_warned_about_every_save_that_is_not_synced(open_app: OpenApp, opened: list[Path]) -> None:

@@ -172,7 +172,9 @@ class AttemptView(QStackedWidget):
         if attempt.quiz.settings.practice and keeps_results(page.session):
             note = _("Your instructors can see which questions you got right the first time.")
             self._overview.body.addWidget(label(note, "small", wrap=True))
-        help_button = button(_("Get help now"), "attempt.help", kind="link", on_click=self._toggle_safety)
+        help_button = button(
+            _("Unsafe or in crisis? Get help"), "attempt.help", kind="link", on_click=self._toggle_safety
+        )
         self._overview.body.addLayout(hbox(help_button, None))
         question = Card(
             hbox(self._heading, self._points, None, self._flag, gap=12),

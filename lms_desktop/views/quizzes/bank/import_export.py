@@ -32,7 +32,8 @@ class _QuestionFileDialog(Dialog):
         self.summary = Banner()
         self.bar = named(QProgressBar(maximum=0, textVisible=False), f"{name}.progress", _("Progress"))
         self.preview = ImportPreview(f"{name}.preview", (_("Question"), _("Type")))
-        self.add(self.summary, self.bar, self.preview)
+        self.add(self.summary, self.preview)
+        self.add_status(self.bar)
         self.preview.hide()
         self.submit_button.setEnabled(False)
 

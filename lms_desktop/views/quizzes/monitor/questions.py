@@ -247,7 +247,7 @@ class ItemAnalysisTab(QWidget):
             f"quiz-key/{page.assignment_id}/{row.index}",
             save,
         )
-        editor.add_status(also_bank)
+        editor.add_pinned(also_bank)
         also_bank.setVisible(source is not None)
         if not self._results.quiz.settings.practice:
             relabel(editor.submit_button, _("Regrade"))
