@@ -27,6 +27,7 @@ from lms_desktop.demo.course import (
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder
+from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.package import is_export
@@ -141,9 +142,9 @@ def _is_headless(options: argparse.Namespace) -> bool:
 def _create_school(folder: Path, content: DemoCourse | None, is_scenario: bool) -> DemoSchool:
     if is_scenario:
         return DemoSchool(folder)
-    return (
-        DemoSchool(folder, timeouts=INTERACTIVE) if content is None else SingleCourseSchool(folder, content)
-    )
+    if content is None:
+        return WeekSixSchool(folder, timeouts=INTERACTIVE)
+    return SingleCourseSchool(folder, content)
 
 
 def _run_headless(school: DemoSchool, content: DemoCourse, output: Path) -> None:

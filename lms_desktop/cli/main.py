@@ -162,6 +162,11 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.sandbox import engine
 
             return engine.build_main()
+        case ["demo-node", clock_file, *rest]:
+            _import_asyncio_without_ssl()
+            from lms_desktop.cli import demo_node
+
+            return demo_node.main(clock_file, rest)
         case ["derive"]:
             from lms_desktop.trust import kdf_subprocess
 

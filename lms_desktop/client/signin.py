@@ -28,9 +28,9 @@ from lms_desktop.trust.keyring import (
     STUDENT_PASSPHRASE_WORDS,
     InvitationError,
     PersonKeys,
+    PreparedPassphrase,
     derive_invitation_key,
-    generate_passphrase,
-    wrap_person_keys,
+    wrap_with_new_passphrase,
 )
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.wordlist import split_words
@@ -151,8 +151,13 @@ class FirstSignIn:
         return session
 
 
-async def open_invitation(link: Link, *, code: str, user_data: Path) -> FirstSignIn:
+async def open_invitation(
+    link: Link, *, code: str, user_data: Path, prepared: PreparedPassphrase | None = None
+) -> FirstSignIn:
     """Validate a seven-word invitation code and generate the user's keys and passphrase locally.
+
+    Args:
+        prepared: Used instead of a random passphrase.
 
     Raises:
         SignInError: The code is malformed, unknown, already used or superseded.
@@ -183,12 +188,15 @@ async def open_invitation(link: Link, *, code: str, user_data: Path) -> FirstSig
     key = derive_invitation_key(school.cluster_id, code)
     row = (await link.query(get_person_keys, invitation.person))[0]
     person = Person(row.person, row.username, row.name, row.role, row.key + 1)
-    passphrase = generate_passphrase(
-        STUDENT_PASSPHRASE_WORDS if person.role is Role.STUDENT else STAFF_PASSPHRASE_WORDS
-    )
+    word_count = STUDENT_PASSPHRASE_WORDS if person.role is Role.STUDENT else STAFF_PASSPHRASE_WORDS
     keys = PersonKeys.generate()
-    wrapped = await asyncio.to_thread(
-        wrap_person_keys, keys, passphrase, cluster_id=school.cluster_id, person=person.number
+    passphrase, wrapped = await asyncio.to_thread(
+        wrap_with_new_passphrase,
+        keys,
+        word_count,
+        cluster_id=school.cluster_id,
+        person=person.number,
+        prepared=prepared,
     )
     signing, encryption = keys.signing, keys.encryption.public
     claim = people.acceptance_message(school.cluster_id, person.number, signing.public, encryption, wrapped)

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.people import ROLE_LABELS
-from lms_desktop.demo.lab_group import ASSISTANT
+from lms_desktop.demo.content.lab_group import ASSISTANT
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment

@@ -23,15 +23,15 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.tutor import tutor
+from lms_desktop.demo.content.gradebook import seed_gradebook
+from lms_desktop.demo.content.item_bank import seed_item_bank
+from lms_desktop.demo.content.lab_group import ASSISTANT, seed_lab_group
+from lms_desktop.demo.content.plan import arrange_weeks, seed_light_week
+from lms_desktop.demo.content.programming import seed_programming, start_workspace
+from lms_desktop.demo.content.quizzes import seed_quizzes
+from lms_desktop.demo.content.rubric import grade_sample
 from lms_desktop.demo.encoder_download import EncoderDownload
-from lms_desktop.demo.gradebook import seed_gradebook
-from lms_desktop.demo.item_bank import seed_item_bank
-from lms_desktop.demo.lab_group import ASSISTANT, seed_lab_group
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
-from lms_desktop.demo.plan import arrange_weeks, seed_light_week
-from lms_desktop.demo.programming import seed_programming, start_workspace
-from lms_desktop.demo.quizzes import seed_quizzes
-from lms_desktop.demo.rubric import grade_sample
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
@@ -40,6 +40,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.trust.keyring import PreparedPassphrase
 
 SCHOOL = "Harbour School"
 ZONE = "Europe/Oslo"
@@ -69,6 +70,9 @@ class DemoPerson:
 
 class DemoSchool:
     """A school whose nodes all run on this computer. Used by the demo launcher and end-to-end tests."""
+
+    prepared_passphrase: PreparedPassphrase | None = None
+    """The passphrase of every account. By default, each gets a random one."""
 
     def __init__(
         self,
@@ -128,6 +132,7 @@ class DemoSchool:
             administrator_username=ADMINISTRATOR.username,
             kit=self.folder / "recovery-kit.pdf",
             user_data=first.user_data,
+            prepared=self.prepared_passphrase,
         )
         self._record_person(ADMINISTRATOR, created.passphrase)
         return created.session
@@ -135,10 +140,11 @@ class DemoSchool:
     async def create_cluster(self) -> Session:
         """Create the school, wait until all nodes are voters and return the administrator's session."""
         administrator = await self.create()
-        await self._join_other_nodes(administrator)
+        await self.join_other_nodes(administrator)
         return administrator
 
-    async def _join_other_nodes(self, administrator: Session) -> None:
+    async def join_other_nodes(self, administrator: Session) -> None:
+        """Start the nodes after the first, let them join and wait until all are voters."""
         others = self.nodes[1:]
         for node in others:
             node.start()
@@ -206,7 +212,7 @@ class DemoSchool:
 
     async def _join_and_host_tutor(self, administrator: Session) -> None:
         """Join the other nodes and host the tutor on the second, so that only one indexes the courses."""
-        await self._join_other_nodes(administrator)
+        await self.join_other_nodes(administrator)
         page = await machines.load_overview(administrator, include_tutors=False)
         for node in self.nodes[1:2]:
             host = next(row.machine for row in page.machines if row.name == node.name)
@@ -239,7 +245,9 @@ class DemoSchool:
             await asyncio.sleep(_POLL_S)
 
     async def _accept_invitation(self, node: DemoNode, invitation: PrintableInvitation) -> Session:
-        first = await signin.open_invitation(node.link, code=invitation.code, user_data=node.user_data)
+        first = await signin.open_invitation(
+            node.link, code=invitation.code, user_data=node.user_data, prepared=self.prepared_passphrase
+        )
         session = await first.publish()
         self._record_person(
             NewPerson(invitation.username, invitation.name, invitation.role), first.passphrase

@@ -139,6 +139,25 @@ class WrappedPersonKeys(Record):
         return _CIPHERTEXT_TAG + cluster_id + encode(fields)
 
 
+@dataclass(frozen=True, slots=True, repr=False)
+class PreparedPassphrase:
+    """A passphrase with its Argon2id output `key` for `salt`, at the default cost.
+
+    Keys that are wrapped with it are ordinary ones: unwrapping derives `key` again. Accounts that share it
+    also share the salt, so it suits only a passphrase that is public anyway, such as the demo's.
+    """
+
+    text: str
+    salt: bytes
+    key: bytes
+
+    def wrap(self, keys: PersonKeys, *, cluster_id: bytes, person: int) -> bytes:
+        """Like `wrap_person_keys`, without the delay."""
+        return wrap_person_keys(
+            keys, self.text, cluster_id=cluster_id, person=person, salt=self.salt, derive=lambda *_: self.key
+        )
+
+
 def generate_passphrase(word_count: int) -> str:
     """Generate a random passphrase. Students get five words and staff get seven."""
     return random_words(word_count)
@@ -180,12 +199,13 @@ def wrap_person_keys(
     cluster_id: bytes,
     person: int,
     secret_key: bytes = b"",
+    salt: bytes | None = None,
     derive: KeyDerivationFunction | None = None,
 ) -> bytes:
     """Encrypt a person's private keys with their passphrase. Takes about half a second.
 
-    The result is bound to `cluster_id` and `person`. `secret_key` is an optional 16-byte second factor, and
-    `derive` defaults to Argon2id in a subprocess.
+    The result is bound to `cluster_id` and `person`. `secret_key` is an optional 16-byte second factor.
+    `salt` defaults to random bytes, and `derive` to Argon2id in a subprocess.
 
     Returns:
         An encoded `WrappedPersonKeys`.
@@ -194,13 +214,24 @@ def wrap_person_keys(
         KeyringError: The passphrase is invalid.
         KeyDerivationError: The subprocess failed.
     """
-    params, salt = KdfParams(), random_bytes(SALT_BYTES)
+    params = KdfParams()
+    salt = salt or random_bytes(SALT_BYTES)
     wrapped = WrappedPersonKeys(params.memory_kib, params.passes, salt, bool(secret_key), b"")
     key = _derive_wrapping_key(passphrase, salt, params, secret_key, derive)
     ciphertext = encrypt(
         key, keys.signing.seed + keys.encryption.seed, wrapped.associated_data(cluster_id, person)
     )
     return encode(WrappedPersonKeys(params.memory_kib, params.passes, salt, bool(secret_key), ciphertext))
+
+
+def wrap_with_new_passphrase(
+    keys: PersonKeys, word_count: int, *, cluster_id: bytes, person: int, prepared: PreparedPassphrase | None
+) -> tuple[str, bytes]:
+    """Return a passphrase, random unless one is `prepared`, and the result of `wrap_person_keys` with it."""
+    if prepared is not None:
+        return prepared.text, prepared.wrap(keys, cluster_id=cluster_id, person=person)
+    passphrase = generate_passphrase(word_count)
+    return passphrase, wrap_person_keys(keys, passphrase, cluster_id=cluster_id, person=person)
 
 
 def unwrap_person_keys(

@@ -15,7 +15,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.quizzes.review import encode_review
-from lms_desktop.demo.guided_practice import PROBLEMS
+from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.import_export.questions.conversion import fit_to_school
 from lms_desktop.import_export.questions.moodle_backup import read_backup_questions
 from lms_desktop.wire import encode, required_version

@@ -29,7 +29,7 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QPushButton, QRadioButton
 
-from lms_desktop.demo import programming
+from lms_desktop.demo.content import programming
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource

@@ -4,7 +4,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.session import Session
-from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.demo.content.plan import seed_light_week
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course

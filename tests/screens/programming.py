@@ -5,7 +5,7 @@ from typing import Any
 
 from lms_desktop.client.courses.course import archive_assignment, get_assignment
 from lms_desktop.client.grading.grades import load_grading_list
-from lms_desktop.demo.programming import SAMPLE_SUITE, SUBMISSIONS, seed_programming
+from lms_desktop.demo.content.programming import SAMPLE_SUITE, SUBMISSIONS, seed_programming
 from lms_desktop.demo.school import DemoSchool, submit_file
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.programming.autograde_dialog import AutogradeDialog

@@ -10,7 +10,7 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import start_sitting
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.session import Session
-from lms_desktop.demo.quizzes import seed_quizzes
+from lms_desktop.demo.content.quizzes import seed_quizzes
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.views.coursework.page import CourseworkPage
 from lms_desktop.views.screen.page import Route

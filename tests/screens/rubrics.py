@@ -6,7 +6,7 @@ from PySide6.QtWidgets import QLineEdit
 
 from lms_desktop.client.grading import grades, regrade_requests
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.demo.rubric import SAMPLE_RUBRIC
+from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.grading.regrade_requests import RegradeSettingsDialog
 from lms_desktop.views.grading.rubric_editor import RubricDialog

@@ -14,7 +14,7 @@ from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.tutor import get_tutor_state
-from lms_desktop.demo.annotations import annotate_sample
+from lms_desktop.demo.content.annotations import annotate_sample
 from lms_desktop.protocol.local import CatchUp, OfflineFiles
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType

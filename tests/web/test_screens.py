@@ -17,7 +17,7 @@ from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.returned_files import upload_returned_files
 from lms_desktop.client.tutor.safety import get_safety_message
-from lms_desktop.demo.rubric import grade_sample
+from lms_desktop.demo.content.rubric import grade_sample
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.courses.materials import Material

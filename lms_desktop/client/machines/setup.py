@@ -24,9 +24,9 @@ from lms_desktop.trust.genesis import FIRST_ADMINISTRATOR, FirstAdministrator, G
 from lms_desktop.trust.keyring import (
     STAFF_PASSPHRASE_WORDS,
     PersonKeys,
+    PreparedPassphrase,
     RecoveryKey,
-    generate_passphrase,
-    wrap_person_keys,
+    wrap_with_new_passphrase,
 )
 from lms_desktop.trust.primitives import random_bytes
 
@@ -85,7 +85,7 @@ async def get_setup_status(link: NodeClient) -> SetupStatus:
     return SetupStatus(SetupStage.READY, school[0].name, node.machine_name)
 
 
-async def create_school(
+async def create_school(  # noqa: PLR0913
     link: NodeClient,
     *,
     school: str,
@@ -94,12 +94,14 @@ async def create_school(
     administrator_username: str,
     kit: Path,
     user_data: Path,
+    prepared: PreparedPassphrase | None = None,
 ) -> CreatedSchool:
     """Create a school with this machine as its first member, and sign its administrator in.
 
     Args:
         zone: An IANA time zone name.
         kit: Where to write the recovery kit PDF.
+        prepared: Used instead of a random passphrase.
 
     Raises:
         InvalidInputError: A name or the time zone is invalid.
@@ -115,11 +117,8 @@ async def create_school(
     node = await link.hello()
     if node.cluster_id is not None:
         raise NodeRequestError("has_ledger", _("This computer already belongs to a school."))
-    keys, recovery, passphrase = (
-        PersonKeys.generate(),
-        RecoveryKey.generate(),
-        generate_passphrase(STAFF_PASSPHRASE_WORDS),
-    )
+    keys = PersonKeys.generate()
+    recovery = RecoveryKey.generate()
     try:
         genesis = Genesis.create(
             keys.signing,
@@ -141,9 +140,14 @@ async def create_school(
         _("{now:%Y-%m-%d %H:%M} UTC").format(now=datetime.now(UTC)),
         recovery.text,
     )
-    wrapped, _written = await asyncio.gather(
+    (passphrase, wrapped), _written = await asyncio.gather(
         asyncio.to_thread(
-            wrap_person_keys, keys, passphrase, cluster_id=cluster_id, person=FIRST_ADMINISTRATOR
+            wrap_with_new_passphrase,
+            keys,
+            STAFF_PASSPHRASE_WORDS,
+            cluster_id=cluster_id,
+            person=FIRST_ADMINISTRATOR,
+            prepared=prepared,
         ),
         asyncio.to_thread(lambda: printouts.write_file(kit, printouts.render_recovery_kit(text))),
     )

@@ -16,7 +16,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
-from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.demo.content.plan import seed_light_week
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.school.courses.drafts import DraftSave

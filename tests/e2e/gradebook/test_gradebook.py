@@ -29,7 +29,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
-from lms_desktop.demo.gradebook import seed_gradebook
+from lms_desktop.demo.content.gradebook import seed_gradebook
 from lms_desktop.i18n import set_language
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn

@@ -14,7 +14,7 @@ from lms_desktop.client.submissions.student_assignment import (
     load_assignment_details,
     load_released_annotations,
 )
-from lms_desktop.demo.annotations import MARKS, annotate_sample
+from lms_desktop.demo.content.annotations import MARKS, annotate_sample
 from lms_desktop.protocol.local import CatchUp, OfflineFiles
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.materials import Material

@@ -10,7 +10,7 @@ from typing import Any
 from PySide6.QtGui import QAction, QDesktopServices
 
 from lms_desktop.client.courses.course import add_material
-from lms_desktop.demo.programming import SOLUTION, STARTER, SUBMISSIONS, TITLE, seed_programming
+from lms_desktop.demo.content.programming import SOLUTION, STARTER, SUBMISSIONS, TITLE, seed_programming
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.materials import Material

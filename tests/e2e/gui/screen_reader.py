@@ -19,7 +19,7 @@ from PySide6.QtWidgets import QApplication, QTextBrowser
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.people import people
-from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.demo.content.plan import seed_light_week
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.school.courses.courses import Course

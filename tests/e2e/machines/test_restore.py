@@ -23,7 +23,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.receipts import load_receipt, render_receipt_pdf
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.demo.gradebook import seed_gradebook
+from lms_desktop.demo.content.gradebook import seed_gradebook
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CompletedBackup, ItemState

@@ -45,10 +45,10 @@ from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.tutor import tutor_settings
-from lms_desktop.demo.gradebook import seed_gradebook
+from lms_desktop.demo.content.gradebook import seed_gradebook
+from lms_desktop.demo.content.programming import seed_programming, start_workspace
+from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC, grade_sample
 from lms_desktop.demo.nodes import create_demo_nodes
-from lms_desktop.demo.programming import seed_programming, start_workspace
-from lms_desktop.demo.rubric import SAMPLE_RUBRIC, grade_sample
 from lms_desktop.demo.school import submit_file, wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.protocol.local import ItemState

@@ -16,7 +16,7 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
-from lms_desktop.demo.plan import seed_light_week
+from lms_desktop.demo.content.plan import seed_light_week
 from lms_desktop.demo.school import due_in_days, submit_file
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment

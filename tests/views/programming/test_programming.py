@@ -27,7 +27,7 @@ from lms_desktop.client.programming.suites import (
 )
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.tutor.tutor import question_draft_names
-from lms_desktop.demo.programming import SAMPLE_SUITE, STARTER, seed_programming
+from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER, seed_programming
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType, list_assignments
 from lms_desktop.school.courses.courses import Course

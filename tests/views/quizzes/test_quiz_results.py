@@ -31,7 +31,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
-from lms_desktop.demo.quizzes import seed_quizzes
+from lms_desktop.demo.content.quizzes import seed_quizzes
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow

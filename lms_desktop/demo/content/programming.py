@@ -17,7 +17,7 @@ INSTRUCTIONS = (
     "Complete the function `search` in `main.py`. It returns the index of the first item that equals the "
     "target, or -1 if there is none.\n\nRun the tests to check your program before you submit."
 )
-_PROGRAM = '''def search(items, target):
+PROGRAM = '''def search(items, target):
     """Return the index of target in items, or -1."""
 {}
     return -1
@@ -30,9 +30,9 @@ if __name__ == "__main__":
     print("Index:", search(numbers, target))
 '''
 _LOOP = "    for index in range({}):\n        if items[index] == target:\n            return index"
-STARTER = _PROGRAM.format("    # Write your loop here.")
-SOLUTION = _PROGRAM.format(_LOOP.format("len(items)"))
-SUBMISSIONS = (_PROGRAM.format(_LOOP.format("len(items) - 1")), SOLUTION, f"import numpy\n\n{SOLUTION}")
+STARTER = PROGRAM.format("    # Write your loop here.")
+SOLUTION = PROGRAM.format(_LOOP.format("len(items)"))
+SUBMISSIONS = (PROGRAM.format(_LOOP.format("len(items) - 1")), SOLUTION, f"import numpy\n\n{SOLUTION}")
 _UNIT_TESTS = """from main import search
 
 
@@ -54,6 +54,17 @@ SAMPLE_SUITE = CodeTestSuite(
 )
 
 
+async def publish_programming(instructor: Session, course: int, due: int) -> int:
+    """Publish the assignment with its starter file and tests, and return its ID."""
+    content = Assignment(TITLE, INSTRUCTIONS, None, due, instructor.zone, 1_000)
+    with tempfile.TemporaryDirectory() as folder:
+        sent = await add_assignment(
+            instructor, course=course, content=content, paths=[_write(folder, STARTER)]
+        )
+    await save_suite(instructor, SAMPLE_SUITE, content, course=course, assignment=sent.record_id)
+    return sent.record_id
+
+
 async def seed_programming(
     instructor: Session,
     students: Sequence[Session],
@@ -62,15 +73,11 @@ async def seed_programming(
     submit: Callable[[Session, int, Path], Awaitable[None]],
 ) -> int:
     """Publish the assignment, let up to three students submit, and return its ID."""
+    assignment = await publish_programming(instructor, course, due)
     with tempfile.TemporaryDirectory() as folder:
-        content = Assignment(TITLE, INSTRUCTIONS, None, due, instructor.zone, 1_000)
-        sent = await add_assignment(
-            instructor, course=course, content=content, paths=[_write(folder, STARTER)]
-        )
-        await save_suite(instructor, SAMPLE_SUITE, content, course=course, assignment=sent.record_id)
         for student, source in zip(students, SUBMISSIONS, strict=False):
-            await submit(student, sent.record_id, _write(folder, source))
-    return sent.record_id
+            await submit(student, assignment, _write(folder, source))
+    return assignment
 
 
 async def start_workspace(student: Session, assignment: int) -> Workspace:

@@ -9,7 +9,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, publish_quiz_draft
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import wait_for_submission
-from lms_desktop.demo.guided_practice import PROBLEMS
+from lms_desktop.demo.content.guided_practice import PROBLEMS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.quizzes.bank import QuizDraft
 

@@ -13,7 +13,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades, regrade_requests, rubrics
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.session import Session
-from lms_desktop.demo.annotations import annotate_sample
+from lms_desktop.demo.content.annotations import annotate_sample
 
 REGRADE_WINDOW_MS = 7 * 24 * 3_600_000
 SAMPLE_RUBRIC = Rubric(

@@ -1,0 +1,51 @@
+"""A small elective that began three weeks ago, with a video, a teaching assistant and a lab group."""
+
+from typing import Final
+
+from lms_desktop.client.courses import drafts
+from lms_desktop.demo.content.homework import (
+    Homework,
+    StudentWork,
+    hand_in,
+    publish_reading,
+    publish_worksheet,
+)
+from lms_desktop.demo.content.lab_group import seed_lab_group
+from lms_desktop.demo.content.plan import seed_light_week
+from lms_desktop.demo.content.term import Classroom, Term, school_time, week_start
+from lms_desktop.demo.school import sample_courses
+from lms_desktop.resources import resource
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.sections import Section
+
+_SAMPLE: Final = sample_courses()[1]
+COURSE: Final = Course(_SAMPLE["title"], "BIO-10", _SAMPLE["text"], _SAMPLE["colour"])
+STUDENTS: Final = ("mia", "yusuf", "zofia", "amara", "kofi", "linh", "nora", "sofia")
+_PROFILES: Final = {"zofia": "sample-profile-1.pdf", "kofi": "sample-profile-2.pdf"}
+_ZONES: Final = Section("Week 2: The zones of the ocean", "Follow an instrument down to the sea floor.")
+_REEFS: Final = Section("Week 3: Coral reefs", "How tiny animals build reefs, and why warm water harms them.")
+
+
+def _write_profile(username: str) -> StudentWork:
+    return StudentWork("depth-profile.pdf", resource("courses", _PROFILES[username]).read_bytes(), "")
+
+
+_PROFILE: Final = Homework(_SAMPLE["assignments"][0]["title"], 4, _write_profile)
+
+
+def schedule(term: Term, classroom: Classroom, assistant: int) -> None:
+    """Schedule the course's three weeks, and two early submissions."""
+    instructor = classroom.instructor
+    course = classroom.course
+    first, second, third = (school_time(week_start(week) + 1, "12:20") for week in (4, 5, 6))
+    term.at(first, seed_light_week, instructor, course, school_time(6, "17:00"))
+    term.at(second, drafts.publish, instructor, course=course, content=_ZONES)
+    term.at(second, publish_reading, classroom, _SAMPLE["materials"][0])
+    term.at(second, publish_worksheet, classroom, _SAMPLE["assignments"][0], _PROFILE.due)
+    term.at(third, drafts.publish, instructor, course=course, content=_REEFS)
+    term.at(third, publish_reading, classroom, _SAMPLE["materials"][1])
+    term.at(third, publish_worksheet, classroom, _SAMPLE["assignments"][1], school_time(10, "12:00"))
+    group = [classroom.students[username].person.number for username in STUDENTS[:4]]
+    term.at(third, seed_lab_group, instructor, course, assistant, group)
+    term.at(school_time(-2, "18:40"), hand_in, classroom, _PROFILE, ["zofia"])
+    term.at(school_time(-1, "14:05"), hand_in, classroom, _PROFILE, ["kofi"])

@@ -1,0 +1,62 @@
+"""The demo's grading scheme, and the columns for work that is done on paper or in class."""
+
+from collections.abc import Collection
+from typing import Final
+
+from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme, LatePolicy
+from lms_desktop.client.batch import BatchWrite, send_all
+from lms_desktop.client.courses.scheme import load_default_scheme
+from lms_desktop.client.gradebook.settings import SCALE_PRESETS, parse_scale, save_manual_column, save_scheme
+from lms_desktop.client.records import RecordAddress, load_record, prepare_save
+from lms_desktop.demo.content.people import performance
+from lms_desktop.demo.content.term import Classroom
+from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn, ManualGrade
+
+_CATEGORIES: Final = (
+    GradeCategory("Homework", 5000),
+    GradeCategory("Tests", 3500),
+    GradeCategory("In class", 1500),
+)
+TESTS: Final = 1
+IN_CLASS: Final = 2
+_HALF_POINT: Final = 50
+
+
+async def save_weighted_scheme(classroom: Classroom) -> None:
+    """Add weighted categories, a late policy and a scale. New items count as homework."""
+    default = await load_default_scheme(classroom.instructor, classroom.course)
+    scheme = GradingScheme(
+        _CATEGORIES,
+        weighted=True,
+        late=LatePolicy(1000, 5000).counting_like(default.late),
+        scale=parse_scale(SCALE_PRESETS["A to F"]),
+    )
+    await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=None)
+
+
+async def set_category(classroom: Classroom, item: int, category: int) -> None:
+    """Move an item of the gradebook to another category."""
+    saved = await load_record(classroom.instructor, CourseScheme, course=classroom.course)
+    assert saved is not None
+    scheme = saved.content.scheme.with_rule(GradeItemRule(item, category))
+    await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=saved.row.item)
+
+
+async def add_column(
+    classroom: Classroom, column: ManualColumn, category: int, exempt: Collection[str] = ()
+) -> None:
+    """Add a manual column with a released grade for each student."""
+    instructor = classroom.instructor
+    item = await save_manual_column(instructor, course=classroom.course, column=column)
+    await set_category(classroom, item, category)
+    numbers = [student.person.number for student in classroom.students.values()]
+    staff = await instructor.decryptor.staff_recipients(classroom.course, numbers)
+    writes = []
+    for username, number in zip(classroom.students, numbers, strict=True):
+        share = 0.4 + 0.6 * performance(username, column.title)
+        points = round(column.points * share / _HALF_POINT) * _HALF_POINT
+        grade = ManualGrade(exempt=True) if username in exempt else ManualGrade(points)
+        address = RecordAddress(classroom.course, 0, number, item)
+        command = await prepare_save(instructor, grade, address, None, release=True, staff=staff[number])
+        writes.append(BatchWrite(command, column.title, username))
+    (await send_all(instructor, writes)).raise_if_rejected()

@@ -1,0 +1,146 @@
+"""The class's questions to the instructor and to the tutor."""
+
+import asyncio
+import contextlib
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.client.discussions import discussions
+from lms_desktop.client.session import Session
+from lms_desktop.client.tutor import tutor
+from lms_desktop.demo.cluster import POLL_S
+from lms_desktop.demo.content.algorithms import HALVES, HANDSHAKES, SEARCH
+from lms_desktop.demo.content.term import Classroom, Term, school_time
+from lms_desktop.school.deadlines import MINUTE
+
+_REPLY_DELAY_MS: Final = 95 * MINUTE
+_TUTOR_QUESTIONS: Final = {
+    "yusuf": "Why does the range never shrink if I write low = middle?",
+    "linh": "What does it mean that a sort is stable?",
+    "anders": "Why is merge sort faster than insertion sort?",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class _Question:
+    """`about` is an assignment's title. With a `class_title`, the whole class gets the reply."""
+
+    day: int
+    clock: str
+    username: str
+    about: str | None
+    text: str
+    reply: str = ""
+    class_title: str = ""
+
+
+_QUESTIONS: Final = (
+    _Question(
+        HANDSHAKES.due_day - 1,
+        "12:10",
+        "thea",
+        HANDSHAKES.title,
+        "Does it count as two handshakes when two people shake hands?",
+        "No, as one. Draw four guests and join each pair with a line: you should get six.",
+    ),
+    _Question(
+        SEARCH.due_day - 2,
+        "10:40",
+        "mia",
+        SEARCH.title,
+        "My function always returns -1 after the first item. What am I missing?",
+        "Look at how far `return -1` is indented. It belongs after the loop, not inside it.",
+    ),
+    _Question(
+        HALVES.due_day - 3,
+        "13:25",
+        "zofia",
+        HALVES.title,
+        "Do we lose points for a trace written by hand?",
+        "You may write it by hand. Photograph it so that every number is legible, and submit one PDF.",
+        "May the trace be written by hand?",
+    ),
+    _Question(
+        HALVES.due_day - 1,
+        "09:15",
+        "yusuf",
+        HALVES.title,
+        "My list has an even number of elements. Which one is the middle?",
+        "Either works if you stay with it. The reading takes the lower one.",
+    ),
+    _Question(
+        -1, "15:55", "daniel", None, "I was ill on the day of the searching quiz. Can I still take it?"
+    ),
+    _Question(
+        -1,
+        "19:30",
+        "sofia",
+        "Sorting by Hand",
+        "In merge sort, do I count a comparison when one of the two piles is already empty?",
+    ),
+)
+
+
+def schedule(term: Term, classroom: Classroom) -> None:
+    """Schedule the questions to the instructor, who has not answered the last two."""
+    threads: dict[_Question, int] = {}
+
+    async def ask(question: _Question) -> None:
+        sent = await discussions.ask_instructor(
+            classroom.students[question.username],
+            course=classroom.course,
+            assignment=_assignment_of(classroom, question),
+            text=question.text,
+        )
+        threads[question] = sent.record_id
+
+    async def reply(question: _Question) -> None:
+        await _reply(classroom, question, threads[question])
+
+    for question in _QUESTIONS:
+        asked_ms = school_time(question.day, question.clock)
+        term.at(asked_ms, ask, question)
+        if question.reply:
+            term.at(asked_ms + _REPLY_DELAY_MS, reply, question)
+
+
+def _assignment_of(classroom: Classroom, question: _Question) -> int | None:
+    return None if question.about is None else classroom.assignments[question.about]
+
+
+async def _reply(classroom: Classroom, question: _Question, thread: int) -> None:
+    if question.class_title:
+        await discussions.publish_class_answer(
+            classroom.instructor,
+            course=classroom.course,
+            assignment=_assignment_of(classroom, question),
+            question=thread,
+            title=question.class_title,
+            text=question.reply,
+        )
+    else:
+        sent = await discussions.post_reply(classroom.instructor, question=thread, text=question.reply)
+        await discussions.mark_read(classroom.students[question.username], item=sent.record_id)
+
+
+async def ask_tutor_questions(classroom: Classroom, timeout_s: float) -> None:
+    """Let a few students ask the tutor. It gives up if the tutor is unavailable, or after `timeout_s`."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            if not await wait_for_tutor(classroom.instructor, classroom.course):
+                return
+            for username, text in _TUTOR_QUESTIONS.items():
+                student = classroom.students[username]
+                conversation = tutor.new_conversation_id()
+                updates = tutor.ask(student, course=classroom.course, conversation=conversation, text=text)
+                async for _update in updates:
+                    pass
+
+
+async def wait_for_tutor(session: Session, course: int) -> bool:
+    """Wait until the tutor has indexed a course. Returns False at once if it is unavailable."""
+    while True:
+        state = (await tutor.get_tutor_state(session, course=course)).state
+        if state in ("ready", "down"):
+            return state == "ready"
+        await asyncio.sleep(POLL_S)

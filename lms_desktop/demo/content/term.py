@@ -1,0 +1,91 @@
+"""The demo's calendar, which plays scheduled actions in order of time.
+
+Days are school days, Monday to Friday, counted from today: -1 is the last one, and 1 is the next.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass, field
+from datetime import date, datetime, time, timedelta
+from functools import partial
+from pathlib import Path
+from typing import Final, ParamSpec
+
+from lms_desktop.client.session import School, Session
+from lms_desktop.demo.clock import PastClock
+from lms_desktop.demo.school import ZONE
+from lms_desktop.school import deadlines
+
+P = ParamSpec("P")
+
+CURRENT_WEEK: Final = 6
+DAYS_PER_WEEK: Final = 5
+_CURRENT_WEEK_START: Final = -2
+_SATURDAY: Final = 5
+
+
+def week_start(week: int) -> int:
+    """Return the first day of a week of term, counted from 1."""
+    return _CURRENT_WEEK_START - DAYS_PER_WEEK * (CURRENT_WEEK - week)
+
+
+def school_time(day: int, clock: str, today: date | None = None) -> int:
+    """Return Unix milliseconds for the time `clock` ("HH:MM", school time zone) on a school day."""
+    current = today or datetime.now(deadlines.load_zone(ZONE)).date()
+    step = timedelta(days=1 if day > 0 else -1)
+    for _day in range(abs(day)):
+        current += step
+        while current.weekday() >= _SATURDAY:
+            current += step
+    return deadlines.from_local(datetime.combine(current, time.fromisoformat(clock)), ZONE)
+
+
+@dataclass(frozen=True, slots=True)
+class Classroom:
+    """A course with the sessions of its people.
+
+    Attributes:
+        students: By username.
+        assignments: The IDs of those that have been published so far, by title.
+    """
+
+    course: int
+    instructor: Session
+    students: Mapping[str, Session]
+    assignments: dict[str, int] = field(default_factory=dict)
+
+
+class PastSession(Session):
+    """A copy of a session that dates its edits by the demo's clock."""
+
+    def __init__(self, session: Session, user_data: Path, clock: PastClock) -> None:
+        school = School(session.cluster_id, session.school, session.zone, rules_version=session.rules_version)
+        super().__init__(session.link, school, session.person, session.keys, user_data)
+        self._clock = clock
+
+    async def now_ms(self) -> int:
+        return self._clock.now_ms()
+
+
+class Term:
+    """What has happened since the school was created."""
+
+    def __init__(self, clock: PastClock) -> None:
+        self.clock = clock
+        self._events: list[tuple[int, Callable[[], Awaitable[object]]]] = []
+
+    @staticmethod
+    def start_ms() -> int:
+        """Return when the school was created, in Unix milliseconds."""
+        return school_time(week_start(1) - 1, "09:00")
+
+    def at(
+        self, time_ms: int, action: Callable[P, Awaitable[object]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> None:
+        """Schedule a call, which must wait for its writes to commit. Calls with one time keep their order."""
+        self._events.append((time_ms, partial(action, *args, **kwargs)))
+
+    async def play(self) -> None:
+        """Make each scheduled call, with the clock at its time."""
+        for time_ms, action in sorted(self._events, key=lambda event: event[0]):
+            self.clock.advance_to(time_ms)
+            await action()

@@ -1,0 +1,123 @@
+"""Take screenshots of the main pages with the demo's full class: `python -m tests.screens.week_six DIR`.
+
+The guides use these. Further arguments filter the screenshots by substring.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import tempfile
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
+
+from lms_desktop.client.courses.course import list_courses, load_course_details
+from lms_desktop.demo.content import algorithms
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.week_six import WeekSixSchool
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.event_loop import QtEventLoop
+from lms_desktop.views.shell.offscreen import SIZE
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.theme import make_application, theme
+from tests.views.barrier import wait_for_render
+from tests.views.camera import Camera
+from tests.views.school import current_page, open_window, sign_in
+
+TITLE = algorithms.COURSE.title
+
+
+@asynccontextmanager
+async def signed_in(school: DemoSchool, username: str) -> AsyncIterator[AppWindow]:
+    window = open_window(school, "A", SIZE)
+    try:
+        await sign_in(school, window, username)
+        yield window
+    finally:
+        await window.shutdown()
+        window.close()
+
+
+async def find_ids(window: AppWindow) -> tuple[int, dict[str, int]]:
+    """Return the ID of the main course, and those of its assignments by title."""
+    course = next(row.course for row in await list_courses(window.session) if row.content.title == TITLE)
+    details = await load_course_details(window.session, course=course)
+    return course, {row.content.title: row.assignment for row in details.assignments}
+
+
+async def capture_student(camera: Camera, window: AppWindow) -> None:
+    course, assignments = await find_ids(window)
+    camera.capture("student-dashboard", window)
+    for name, route in {
+        "plan-student": Route("course", course),
+        "grades": Route("grades"),
+        "course-grades": Route("course", course, item="grades"),
+        "assignment": Route("assignment", assignments["Sorting by Hand"], TITLE),
+        "feedback": Route("assignment", assignments[algorithms.HALVES.title], TITLE),
+        "quiz-review": Route("quiz_review", assignments[algorithms.SEARCHING_QUIZ], TITLE),
+        "submissions": Route("my_submissions"),
+        "calendar": Route("calendar"),
+        "discussions": Route("questions"),
+    }.items():
+        await camera.capture_page(name, window, route)
+
+
+async def capture_instructor(camera: Camera, window: AppWindow) -> None:
+    course, assignments = await find_ids(window)
+    halves = assignments[algorithms.HALVES.title]
+    camera.capture("instructor-dashboard", window)
+    for name, route in {
+        "plan-staff": Route("course", course),
+        "course-people": Route("course", course, item="people"),
+        "gradebook": Route("gradebook", course, TITLE),
+        "submission-list": Route("coursework", halves, TITLE),
+        "grading": Route("grading", halves, TITLE),
+        "grading-python": Route("grading", assignments[algorithms.SEARCH.title], TITLE),
+        "staff-discussions": Route("staff_questions"),
+        "quiz-results": Route("coursework", assignments[algorithms.SEARCHING_QUIZ], TITLE),
+    }.items():
+        await camera.capture_page(name, window, route)
+    current_page(window).tabs.setCurrentIndex(1)
+    await wait_for_render(window)
+    camera.capture("quiz-analysis", window)
+
+
+async def capture_administrator(camera: Camera, window: AppWindow) -> None:
+    camera.capture("administrator-dashboard", window)
+    for name, route in {"people": "people", "computers": "machines", "audit": "audit"}.items():
+        await camera.capture_page(name, window, Route(route))
+
+
+async def capture_week_six(camera: Camera, folder: Path) -> None:
+    """Seed the demo school in `folder`, and take each role's screenshots."""
+    school = WeekSixSchool(folder)
+    school.index_timeout_s = 0  # none of these pages shows the tutor
+    try:
+        await school.seed(print)
+        for username, capture in (
+            ("omar", capture_instructor),
+            ("mia", capture_student),
+            ("ines", capture_administrator),
+        ):
+            async with signed_in(school, username) as window:
+                await capture(camera, window)
+    finally:
+        await asyncio.to_thread(school.close)
+
+
+def main(folder: str, *names: str) -> None:
+    loop = QtEventLoop(make_application())
+    asyncio.set_event_loop(loop)
+    theme.apply("light")
+    camera = Camera(Path(folder), list(names), SIZE)
+    with loop, tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as work:
+        loop.run_until_complete(capture_week_six(camera, Path(work)))
+    print(f"{len(camera.taken)} screenshots in {folder}")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
