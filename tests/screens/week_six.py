@@ -55,7 +55,6 @@ async def capture_student(camera: Camera, window: AppWindow) -> None:
     for name, route in {
         "plan-student": Route("course", course),
         "grades": Route("grades"),
-        "course-grades": Route("course", course, item="grades"),
         "assignment": Route("assignment", assignments["Sorting by Hand"], TITLE),
         "feedback": Route("assignment", assignments[algorithms.HALVES.title], TITLE),
         "quiz-review": Route("quiz_review", assignments[algorithms.SEARCHING_QUIZ], TITLE),

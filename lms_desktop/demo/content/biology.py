@@ -47,5 +47,5 @@ def schedule(term: Term, classroom: Classroom, assistant: int) -> None:
     term.at(third, publish_worksheet, classroom, _SAMPLE["assignments"][1], school_time(10, "12:00"))
     group = [classroom.students[username].person.number for username in STUDENTS[:4]]
     term.at(third, seed_lab_group, instructor, course, assistant, group)
-    term.at(school_time(-2, "18:40"), hand_in, classroom, _PROFILE, ["zofia"])
+    term.at(school_time(-1, "13:10"), hand_in, classroom, _PROFILE, ["zofia"])
     term.at(school_time(-1, "14:05"), hand_in, classroom, _PROFILE, ["kofi"])

@@ -17,6 +17,8 @@ from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.school.deadlines import MINUTE
 
 _MINUTES_TAKEN: Final = (7, 10, 13)
+_DIFFICULTIES: Final = (0.35, 0.65)
+"""The range of the performance that a question needs."""
 
 
 class QuizLesson:
@@ -71,8 +73,7 @@ class QuizLesson:
         """Return the right answer, or one whose last field is off by one."""
         question = self._key.items[item]
         *others, last = question.body.solution()
-        chance_of_error = 0.8 * (1 - performance(username, self._title))
-        if random.Random(f"{username} {question.name}").random() < chance_of_error:
+        if performance(username, question.name) < random.Random(question.name).uniform(*_DIFFICULTIES):
             last = str(abs(int(last) - 1))
         return Response(item, (*others, last))
 

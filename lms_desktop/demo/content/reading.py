@@ -9,6 +9,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.content.people import performance
 from lms_desktop.demo.content.term import Classroom, Term, school_time
 from lms_desktop.school.courses.announcements import AnnouncementSeen
+from lms_desktop.school.courses.assignments import AssignmentSeen
 from lms_desktop.school.courses.materials import MaterialRead, list_unread_materials
 from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.schema import Command
@@ -31,6 +32,8 @@ async def _catch_up(classroom: Classroom) -> None:
         for status in await student.query(list_student_statuses, person.number, ()):
             if status.released is not None:
                 marks.append(GradeSeen(status.released))
+            elif status.is_outstanding:
+                marks.append(AssignmentSeen(status.assignment))
         for row in await student.query(list_unread_materials, person.number):
             if performance(person.username, row.content.title) >= _LEAST_PERFORMANCE_TO_READ:
                 marks.append(MaterialRead(row.material, row.revision))
