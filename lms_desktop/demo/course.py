@@ -189,15 +189,14 @@ class SingleCourseSchool(DemoSchool):
         super().__init__(folder, timeouts=INTERACTIVE)
         self._content = content
 
-    async def seed(self, on_progress: Callable[[str], None]) -> None:
-        """Publish the course and ask the tutor its question, reporting each stage to `on_progress`."""
-        on_progress(_("Creating the school on computer A"))
-        try:
-            administrator = await self.create_cluster()
-        except TimeoutError as error:
-            raise DemoError(_("The computers took too long to start.")) from error
-        on_progress(_("Adding people"))
-        instructor, students = await self.add_people(administrator)
+    async def _add_courses(
+        self,
+        administrator: Session,
+        instructor: Session,
+        students: list[Session],
+        on_progress: Callable[[str], None],
+    ) -> None:
+        """Publish the course and ask the tutor its question."""
         on_progress(_("Publishing the course"))
         course, _assignment = await publish(instructor, students, self._content)
         await self.encoder_download.wait(report)
@@ -205,5 +204,3 @@ class SingleCourseSchool(DemoSchool):
             on_progress(_("Asking the tutor"))
             await host_tutor(administrator, self.nodes[0])
             await ask_tutor(students[0], course, self._content.question)
-        for session in (administrator, instructor, *students):
-            session.sign_out()

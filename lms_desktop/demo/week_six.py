@@ -29,38 +29,30 @@ class WeekSixSchool(DemoSchool):
     prepared_passphrase = PASSPHRASE
 
     def __init__(
-        self, folder: Path, names: tuple[str, ...] = NODE_NAMES, *, timeouts: ClientTimeouts = UNATTENDED
+        self,
+        folder: Path,
+        names: tuple[str, ...] = NODE_NAMES,
+        *,
+        timeouts: ClientTimeouts = UNATTENDED,
+        tutor_timeout_s: float = 60.0,
     ) -> None:
+        """`seed` skips the questions that the tutor has not answered within `tutor_timeout_s`."""
         super().__init__(folder, names, timeouts=timeouts)
+        self._tutor_timeout_s = tutor_timeout_s
         first = self.nodes[0]
         clock_file = first.folder / "clock"
         self._clock = PastClock(clock_file, Term.start_ms())
         self._ordinary_command = first.command
         first.command = tuple(subprocess_command("demo-node", str(clock_file)))
 
-    async def seed(self, on_progress: Callable[[str], None]) -> None:
-        """Create the school. The class comes first, then its work, the other nodes and the tutor.
-
-        Each person can sign in as soon as they appear in `people`.
-
-        Args:
-            on_progress: Receives a description of each stage.
-
-        Raises:
-            ClientError: A step failed or timed out.
-        """
-        try:
-            administrator, classroom = await self._seed_past(on_progress)
-            on_progress(_("Connecting computers B and C"))
-            await self.join_other_nodes(administrator)
-            await self._assign_machine_roles(administrator)
-            on_progress(_("Indexing materials and adding sample discussions"))
-            await discussions.ask_tutor_questions(classroom, self.index_timeout_s)
-        except TimeoutError as error:
-            raise DemoError(
-                _("The computers took too long to start."),
-                hint=_("Close other programs and start the demo again."),
-            ) from error
+    async def _populate(self, on_progress: Callable[[str], None]) -> None:
+        """The class comes first, then its work, the other nodes and the tutor."""
+        administrator, classroom = await self._seed_past(on_progress)
+        on_progress(_("Connecting computers B and C"))
+        await self.join_other_nodes(administrator)
+        await self._assign_machine_roles(administrator)
+        on_progress(_("Indexing materials and adding sample discussions"))
+        await discussions.ask_tutor_questions(classroom, self._tutor_timeout_s)
         for session in (administrator, classroom.instructor, *classroom.students.values()):
             session.sign_out()
 

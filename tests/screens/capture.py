@@ -10,7 +10,6 @@ import argparse
 import asyncio
 import os
 import tempfile
-from collections.abc import Callable
 from pathlib import Path
 
 from tests.screens.plan import plan_screens
@@ -77,6 +76,7 @@ from tests.screens.student import (
     submission_screens,
     withdraw_screen,
 )
+from tests.support.small_school.seed import seed_small_school
 from tests.views import sample_conversations
 from tests.views.barrier import wait_for_layout, wait_for_render, wait_until_shown
 from tests.views.camera import Camera
@@ -501,16 +501,13 @@ async def capture_demo_launcher(camera: Camera, school: DemoSchool) -> None:
     window.close()
 
 
-async def capture_all(
-    folder: Path, wanted: list[str], on_progress: Callable[[str], None], size: tuple[int, int] = WINDOW_SIZE
-) -> list[Path]:
+async def capture_all(folder: Path, wanted: list[str], size: tuple[int, int] = WINDOW_SIZE) -> list[Path]:
     """Seed a school, take all screenshots and return their paths."""
     paths: list[Path] = []
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as work:
         school = DemoSchool(Path(work))
         try:
-            school.with_quizzes = False
-            await asyncio.wait_for(school.seed(on_progress), SEED_TIMEOUT_S)
+            await asyncio.wait_for(seed_small_school(school), SEED_TIMEOUT_S)
             await add_assistant(school)
             for scheme in PALETTES:
                 theme.apply(scheme)
@@ -547,6 +544,6 @@ def main(arguments: list[str]) -> int:
     loop = QtEventLoop(app)
     asyncio.set_event_loop(loop)
     with loop:
-        paths = loop.run_until_complete(capture_all(options.folder, options.names, print, size))
+        paths = loop.run_until_complete(capture_all(options.folder, options.names, size))
     print(f"{len(paths)} screenshots in {options.folder}")
     return 0

@@ -31,12 +31,15 @@ from PySide6.QtWidgets import QPushButton, QRadioButton
 
 from lms_desktop.demo.content import programming
 from lms_desktop.demo.launcher import DemoLauncherWindow
-from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
 from tests.e2e.gui.driver import GuiDriver, missing_tools, raise_window, run_in_qt_loop, x_server, xdotool
 from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
 from tests.support.polling import eventually
-from tests.views.school import WINDOW_SIZE, open_window
+from tests.support.small_school.programming import seed_programming, start_workspace
+from tests.support.small_school.quizzes import seed_quizzes
+from tests.support.small_school.seed import seed_small_school
+from tests.views.school import WINDOW_SIZE, open_session, open_window
 
 FILM = "film.webp"
 FRAME_INTERVAL_MS = 200
@@ -125,7 +128,7 @@ class Lesson:
         self._people: list[Actor] = []
 
     async def run(self) -> None:
-        await self.school.seed(lambda _step: None)
+        await self._seed()
         launcher = DemoLauncherWindow(self.school)
         launcher.resize(*WINDOW_SIZE)
         launcher.show()
@@ -147,6 +150,15 @@ class Lesson:
             await person.sign_out_and_close()
         launcher.shutdown()
         launcher.close()
+
+    async def _seed(self) -> None:
+        course = await seed_small_school(self.school)
+        omar, mia, *others = [
+            await open_session(self.school, name) for name in ("omar", "mia", "yusuf", "zofia")
+        ]
+        await seed_quizzes(omar, others, course, due_in_days(6, "17:00"))
+        exercise = await seed_programming(omar, others, course, due_in_days(8, "17:00"), submit_file)
+        await start_workspace(mia, exercise)
 
     async def _sign_in(self, node: str, username: str, caption: str) -> Actor:
         person = Actor(self.school, open_window(self.school, node))

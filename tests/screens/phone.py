@@ -12,8 +12,8 @@ from pathlib import Path
 from PIL import Image
 from playwright.async_api import Page, expect
 
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.web import enable_home_access, start_gateway
+from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.resources import resource
 from tests.web.chromium import open_phone
 
@@ -49,7 +49,7 @@ async def capture(page: Page, output: Path) -> None:
 
 async def main(folder: Path, output: Path) -> None:
     shutil.copytree(resource("fonts"), folder / "fonts")  # Inter stands in for a phone's own font
-    with closing(DemoSchool(folder / "school", ("A",))) as school:
+    with closing(WeekSixSchool(folder / "school", ("A",))) as school:
         await school.seed(print)
         with start_gateway(school) as url:
             _student, pairing = await enable_home_access(school, url)

@@ -10,11 +10,11 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import start_sitting
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.session import Session
-from lms_desktop.demo.content.quizzes import seed_quizzes
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.views.coursework.page import CourseworkPage
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
+from tests.support.small_school.quizzes import seed_quizzes
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

@@ -19,6 +19,7 @@ from lms_desktop.client.courses.course import list_courses, load_course_details
 from lms_desktop.demo.content import algorithms
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.week_six import WeekSixSchool
+from lms_desktop.views.coursework.page import CourseworkPage
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.offscreen import SIZE
@@ -44,6 +45,7 @@ async def signed_in(school: DemoSchool, username: str) -> AsyncIterator[AppWindo
 
 async def find_ids(window: AppWindow) -> tuple[int, dict[str, int]]:
     """Return the ID of the main course, and those of its assignments by title."""
+    assert window.session is not None
     course = next(row.course for row in await list_courses(window.session) if row.content.title == TITLE)
     details = await load_course_details(window.session, course=course)
     return course, {row.content.title: row.assignment for row in details.assignments}
@@ -80,7 +82,9 @@ async def capture_instructor(camera: Camera, window: AppWindow) -> None:
         "quiz-results": Route("coursework", assignments[algorithms.SEARCHING_QUIZ], TITLE),
     }.items():
         await camera.capture_page(name, window, route)
-    current_page(window).tabs.setCurrentIndex(1)
+    page = current_page(window)
+    assert isinstance(page, CourseworkPage)
+    page.tabs.setCurrentIndex(1)
     await wait_for_render(window)
     camera.capture("quiz-analysis", window)
 
@@ -93,8 +97,7 @@ async def capture_administrator(camera: Camera, window: AppWindow) -> None:
 
 async def capture_week_six(camera: Camera, folder: Path) -> None:
     """Seed the demo school in `folder`, and take each role's screenshots."""
-    school = WeekSixSchool(folder)
-    school.index_timeout_s = 0  # none of these pages shows the tutor
+    school = WeekSixSchool(folder, tutor_timeout_s=0)  # none of these pages shows the tutor
     try:
         await school.seed(print)
         for username, capture in (

@@ -19,6 +19,7 @@ from lms_desktop.views.shell.idle_timer import system_clocks
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.support.name_order import sort_by_first_name
+from tests.support.small_school.seed import seed_small_school
 from tests.support.templates import Template
 from tests.views.barrier import wait_for_render
 
@@ -29,9 +30,7 @@ INTERVALS = Intervals(sidebar_debounce_ms=60)
 
 async def _seed(school: DemoSchool) -> None:
     """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
-    school.index_timeout_s = SEED_TIMEOUT_S
-    school.with_quizzes = False
-    await school.seed(lambda _step: None)
+    await seed_small_school(school)
     await sort_by_first_name(await open_session(school, "ines"))
     session = await open_session(school, "omar")
     for row in await list_courses(session):

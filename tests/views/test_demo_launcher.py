@@ -9,7 +9,6 @@ import sys
 import time
 from contextlib import ExitStack
 from pathlib import Path
-from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -65,14 +64,6 @@ def test_launcher_fits_a_laptop_screen_during_the_download(launcher: DemoLaunche
     run.until(lambda: launcher.people.rows.rowCount() and launcher.tutor_banner.isVisible())
     launcher.layout().activate()
     assert launcher.height() <= 690  # 768 without a title bar and a taskbar
-
-
-def test_demo_does_not_wait_for_unavailable_tutor(run: Runner, monkeypatch) -> None:
-    async def down(student, course: int) -> SimpleNamespace:
-        return SimpleNamespace(state="down")
-
-    monkeypatch.setattr(demo.tutor, "get_tutor_state", down)
-    assert run(demo._ask_tutor(None, 1, 1, index_timeout_s=0.5)) == (None, ())
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="requires POSIX process groups")

@@ -35,6 +35,9 @@ def test_the_demo_prints_working_links_and_stops_its_processes(tmp_path: Path) -
             for _device in range(2):
                 asyncio.run(pair(next(links)))
             children = psutil.Process(demo.pid).children()
+            sockets = [row for child in children for row in child.net_connections()]
+            listening = {row.laddr.ip for row in sockets if row.status == psutil.CONN_LISTEN}
+            assert listening == {"127.0.0.1"}, "the demo's passphrase is public"
         finally:
             demo.terminate()
     assert psutil.wait_procs(children, timeout=30)[1] == []

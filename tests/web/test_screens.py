@@ -17,7 +17,6 @@ from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.returned_files import upload_returned_files
 from lms_desktop.client.tutor.safety import get_safety_message
-from lms_desktop.demo.content.rubric import grade_sample
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.courses.materials import Material
@@ -30,6 +29,7 @@ from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
 from tests.support.polling import eventually
+from tests.support.small_school.rubric import grade_sample
 from tests.web.test_app import ESSAY, Phone, failure, with_phone
 from tests.web.test_waiting_work import list_rejected, strand_work
 

@@ -207,8 +207,8 @@ async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     plan = QuizPlan(tuple(map(FixedQuestion, problems)), QuizSettings(practice=True, attempts=MAX_ATTEMPTS))
     text = "If you are stuck, check your answer anyway. Hints will take you through the problem."
     await publish_quiz_draft(bank, random_id(), QuizDraft("Practice: counting steps", text, exam_day, plan))
-    entries = (*_questions(bank, "Searching"), RandomDraw("Sorting", 2))
-    plan = QuizPlan(entries, QuizSettings(minutes=20, exam_mode=True, shuffle_questions=True))
+    settings = QuizSettings(minutes=20, exam_mode=True, shuffle_questions=True)
+    plan = QuizPlan((*_questions(bank, "Searching"), RandomDraw("Sorting", 2)), settings)
     await save_quiz_draft(bank, random_id(), QuizDraft("Exam: searching and sorting", "", exam_day, plan))
 
 

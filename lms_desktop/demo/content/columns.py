@@ -7,10 +7,11 @@ from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, 
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.gradebook.settings import SCALE_PRESETS, parse_scale, save_manual_column, save_scheme
-from lms_desktop.client.records import RecordAddress, load_record, prepare_save
+from lms_desktop.client.records import load_record, prepare_save
 from lms_desktop.demo.content.people import performance
 from lms_desktop.demo.content.term import Classroom
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn, ManualGrade
+from lms_desktop.school.records import RecordAddress
 
 _CATEGORIES: Final = (
     GradeCategory("Homework", 5000),

@@ -1,13 +1,9 @@
-"""Arranges the demo's courses in weeks, one of which uses every kind of content."""
-
-from collections.abc import Mapping, Sequence
-from typing import Any
+"""A week of the demo's biology course that uses every kind of content."""
 
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.images import store_image
-from lms_desktop.client.courses.placement import Placement, move, new_plan_id
-from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.placement import Placement, new_plan_id
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -40,16 +36,3 @@ async def seed_light_week(instructor: Session, course: int, due: int) -> None:
         new_plan_id(),
         QuizDraft("Light and depth", "Read the page and watch the video first.", due, questions),
     )
-
-
-async def arrange_weeks(instructor: Session, course: int, weeks: Sequence[Mapping[str, Any]]) -> None:
-    """Append the sections that `courses.json` describes, and move the items that they name into them."""
-    ids = {item.title: item.plan_id for item in (await load_plan(instructor, course)).items}
-    for week in weeks:
-        place = Placement()
-        await drafts.publish(
-            instructor, course=course, content=Section(week["title"], week["text"]), place=place
-        )
-        await move(
-            instructor, course=course, items=[ids[title] for title in week["items"]], section=place.plan_id
-        )

@@ -1,15 +1,13 @@
-"""The demo's Python assignment, with tests and submissions that are ready to autograde."""
+"""The demo's Python assignment, with its tests."""
 
 import asyncio
 import tempfile
-from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
 from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
-from lms_desktop.client.courses.course import add_assignment, get_assignment
+from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.programming.suites import save_suite
 from lms_desktop.client.session import Session
-from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import Assignment
 
 TITLE = "Linear search in Python"
@@ -29,10 +27,9 @@ if __name__ == "__main__":
     print("Searching", len(numbers), "numbers")
     print("Index:", search(numbers, target))
 '''
-_LOOP = "    for index in range({}):\n        if items[index] == target:\n            return index"
+_LOOP = "    for index in range(len(items)):\n        if items[index] == target:\n            return index"
 STARTER = PROGRAM.format("    # Write your loop here.")
-SOLUTION = PROGRAM.format(_LOOP.format("len(items)"))
-SUBMISSIONS = (PROGRAM.format(_LOOP.format("len(items) - 1")), SOLUTION, f"import numpy\n\n{SOLUTION}")
+SOLUTION = PROGRAM.format(_LOOP)
 _UNIT_TESTS = """from main import search
 
 
@@ -58,38 +55,8 @@ async def publish_programming(instructor: Session, course: int, due: int) -> int
     """Publish the assignment with its starter file and tests, and return its ID."""
     content = Assignment(TITLE, INSTRUCTIONS, None, due, instructor.zone, 1_000)
     with tempfile.TemporaryDirectory() as folder:
-        sent = await add_assignment(
-            instructor, course=course, content=content, paths=[_write(folder, STARTER)]
-        )
+        starter = Path(folder, "main.py")
+        await asyncio.to_thread(starter.write_text, STARTER, "utf-8")
+        sent = await add_assignment(instructor, course=course, content=content, paths=[starter])
     await save_suite(instructor, SAMPLE_SUITE, content, course=course, assignment=sent.record_id)
     return sent.record_id
-
-
-async def seed_programming(
-    instructor: Session,
-    students: Sequence[Session],
-    course: int,
-    due: int,
-    submit: Callable[[Session, int, Path], Awaitable[None]],
-) -> int:
-    """Publish the assignment, let up to three students submit, and return its ID."""
-    assignment = await publish_programming(instructor, course, due)
-    with tempfile.TemporaryDirectory() as folder:
-        for student, source in zip(students, SUBMISSIONS, strict=False):
-            await submit(student, assignment, _write(folder, source))
-    return assignment
-
-
-async def start_workspace(student: Session, assignment: int) -> Workspace:
-    """Give a student unfinished work that fails one test."""
-    workspace = Workspace(student, await get_assignment(student, assignment))
-    await workspace.open()
-    await asyncio.to_thread(_write, str(workspace.folder.path), SUBMISSIONS[0])
-    await workspace.sync(checkpoint=True)
-    return workspace
-
-
-def _write(folder: str, source: str) -> Path:
-    path = Path(folder, "main.py")
-    path.write_text(source, "utf-8")
-    return path

@@ -1,21 +1,12 @@
-"""The demo's rubric, and a grade that was given with it."""
+"""The demo's rubric for "Search by Halves"."""
 
 from lms_desktop.assessment.rubrics import (
     Criterion,
     CriterionKind,
     Rubric,
     RubricItem,
-    RubricSelection,
-    Scores,
-    set_score,
 )
-from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.grading import grades, regrade_requests, rubrics
-from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.client.session import Session
-from lms_desktop.demo.content.annotations import annotate_sample
 
-REGRADE_WINDOW_MS = 7 * 24 * 3_600_000
 SAMPLE_RUBRIC = Rubric(
     (
         Criterion(
@@ -38,30 +29,3 @@ SAMPLE_RUBRIC = Rubric(
         ),
     )
 )
-
-
-async def grade_sample(instructor: Session, course: int, assignment: int, student: int) -> None:
-    """Add the rubric to a 20-point assignment, release one grade and allow regrade requests."""
-    await rubrics.save_rubric(instructor, course=course, assignment=assignment, rubric=SAMPLE_RUBRIC)
-    grading_list = await grades.load_grading_list(instructor, assignment=assignment)
-    row = next(row for row in grading_list.rows if row.student == student)
-    scores: Scores = ()
-    for criterion in SAMPLE_RUBRIC.criteria:
-        scores = set_score(
-            scores, criterion.id, instructor.person.number, RubricSelection((criterion.items[0].id,))
-        )
-    grade = rescore_grade(GradeContent(), row.points, SAMPLE_RUBRIC, scores)
-    feedback = "A clear trace. In question 2 say why the loop ends."
-    await grades.save_grade_draft(
-        instructor,
-        assignment=assignment,
-        row=row,
-        points=grade.points,
-        feedback=feedback,
-        rubric=grade.rubric,
-    )
-    await annotate_sample(instructor, row)
-    preview = await grades.preview_release(instructor, assignment=assignment)
-    await grades.release_grades(instructor, preview=preview)
-    until = row.due + REGRADE_WINDOW_MS
-    await regrade_requests.allow_regrade_requests(instructor, assignment=assignment, until=until)

@@ -29,7 +29,6 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
-from lms_desktop.demo.content.gradebook import seed_gradebook
 from lms_desktop.i18n import set_language
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.gradebook.gradebook import ManualColumn
@@ -39,6 +38,7 @@ from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
+from tests.support.small_school.gradebook import seed_gradebook
 
 
 async def load(room: Classroom, session: Session | None = None) -> Gradebook:

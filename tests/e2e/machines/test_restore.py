@@ -23,7 +23,6 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.receipts import load_receipt, render_receipt_pdf
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.demo.content.gradebook import seed_gradebook
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CompletedBackup, ItemState
@@ -34,6 +33,7 @@ from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, create_classroom, new_assignment, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.polling import eventually
+from tests.support.small_school.gradebook import seed_gradebook
 
 
 async def back_up(session: Session, folder: Path) -> CompletedBackup:

@@ -45,9 +45,7 @@ from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.tutor import tutor_settings
-from lms_desktop.demo.content.gradebook import seed_gradebook
-from lms_desktop.demo.content.programming import seed_programming, start_workspace
-from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC, grade_sample
+from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import submit_file, wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
@@ -83,6 +81,9 @@ from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
+from tests.support.small_school.gradebook import seed_gradebook
+from tests.support.small_school.programming import seed_programming, start_workspace
+from tests.support.small_school.rubric import grade_sample
 
 
 class Story:

@@ -27,7 +27,7 @@ from lms_desktop.client.programming.suites import (
 )
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.tutor.tutor import question_draft_names
-from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER, seed_programming
+from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType, list_assignments
 from lms_desktop.school.courses.courses import Course
@@ -38,6 +38,7 @@ from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import has_blob
 from tests.support.polling import eventually
 from tests.support.programs import write_files
+from tests.support.small_school.programming import seed_programming
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.coursework.pages import switch_to

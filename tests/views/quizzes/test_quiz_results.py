@@ -31,7 +31,6 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.session import Session
-from lms_desktop.demo.content.quizzes import seed_quizzes
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import QuizRow
@@ -43,6 +42,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH
 from tests.support.exams import EXAM, open_exam
 from tests.support.quiz_items import ITEMS, sample_quiz
+from tests.support.small_school.quizzes import seed_quizzes
 from tests.views.actor import Actor
 from tests.views.coursework.pages import switch_to
 from tests.views.school import open_session

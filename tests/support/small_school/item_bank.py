@@ -1,4 +1,4 @@
-"""The demo's question bank and quiz draft."""
+"""The first course's question bank and quiz draft."""
 
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id

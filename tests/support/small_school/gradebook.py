@@ -1,4 +1,4 @@
-"""The demo course's grading scheme and participation grades."""
+"""The first course's grading scheme and participation grades."""
 
 from collections.abc import Sequence
 from itertools import cycle

@@ -1,4 +1,4 @@
-"""The demo's published quizzes."""
+"""Published quizzes, one of them with results."""
 
 from collections.abc import Sequence
 

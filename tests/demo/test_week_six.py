@@ -1,0 +1,188 @@
+"""The windowed demo's school."""
+
+import asyncio
+import socket
+import subprocess
+import time
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import date, timedelta
+from pathlib import Path
+
+import psutil
+import pytest
+
+from lms_desktop.cli.demo_node import EXIT_REFUSED
+from lms_desktop.client.courses.course import list_courses, load_course_details
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.people.people import filter_never_signed_in, list_accounts
+from lms_desktop.client.session import Session
+from lms_desktop.demo.clock import PastClock, read_clock
+from lms_desktop.demo.cluster import find_leader
+from lms_desktop.demo.content import algorithms, answers, halving
+from lms_desktop.demo.content.people import CLASS, PASSPHRASE
+from lms_desktop.demo.content.term import Term, school_time
+from lms_desktop.demo.school import ZONE
+from lms_desktop.demo.week_six import WeekSixSchool
+from lms_desktop.protocol.local import GetClusterTime
+from lms_desktop.school.deadlines import DAY, MINUTE, to_local
+from lms_desktop.school.submissions.submission_status import list_student_statuses
+from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from lms_desktop.trust.keyring import normalise_passphrase
+from lms_desktop.trust.primitives import KdfParams, derive_key
+from tests.support.polling import eventually
+from tests.views.school import open_session
+
+
+def real_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+@pytest.fixture
+def school(tmp_path: Path) -> Iterator[WeekSixSchool]:
+    with closing(WeekSixSchool(tmp_path, tutor_timeout_s=0)) as school:
+        yield school
+
+
+def test_the_prepared_key_is_the_real_argon2id_output() -> None:
+    assert derive_key(normalise_passphrase(PASSPHRASE.text), PASSPHRASE.salt, KdfParams()) == PASSPHRASE.key
+
+
+def test_no_two_students_hand_in_the_same_file() -> None:
+    for write in (answers.write_steps, answers.write_handshakes, answers.write_search, halving.write_halving):
+        assert len({write(student.username).data for student in CLASS}) == len(CLASS)
+
+
+@pytest.mark.parametrize("offset", range(7))
+def test_school_days_are_weekdays_before_and_after_any_day(offset: int) -> None:
+    today = date(2027, 3, 27) + timedelta(days=offset)  # the clocks go forward in this week
+    days = [to_local(school_time(day, "08:10", today), ZONE) for day in (*range(-28, 0), *range(1, 11))]
+    assert days == sorted(set(days))
+    assert {(day.weekday() < 5, day.hour) for day in days} == {(True, 8)}
+    assert days[27].date() < today < days[28].date()
+
+
+def test_the_clock_never_goes_back_or_ahead(tmp_path: Path) -> None:
+    start = real_ms() - 10 * DAY
+    clock = PastClock(tmp_path / "clock", start)
+    follower = read_clock(tmp_path / "clock")
+    clock.advance_to(start + 2 * DAY)
+    clock.advance_to(start)
+    assert start + 2 * DAY <= follower() < start + 3 * DAY
+    clock.advance_to(start + 20 * DAY)
+    assert real_ms() <= follower() <= real_ms()
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("file", "options"),
+    [
+        ("ledger.db", ("--host", "127.0.0.1")),
+        ("machine.key", ("--host", "127.0.0.1")),
+        ("other", ()),
+        ("other", ("--host", "127.0.0.1", "--provision", "school.json")),
+    ],
+)
+def test_the_demo_node_refuses_to_serve_a_real_school(
+    tmp_path: Path, file: str, options: tuple[str, ...]
+) -> None:
+    (tmp_path / file).touch()
+    command = subprocess_command("demo-node", "clock", "--data", str(tmp_path), *options)
+    result = subprocess.run(command, env=subprocess_environment(), capture_output=True, text=True, timeout=60)
+    assert (result.returncode, "only start a new school" in result.stderr) == (EXIT_REFUSED, True)
+    assert [path.name for path in tmp_path.iterdir()] == [file]
+
+
+@pytest.mark.integration
+def test_cancelled_seeding_leaves_the_node_in_the_present(school: WeekSixSchool) -> None:
+    async def scenario() -> None:
+        seeding = asyncio.create_task(school.seed(lambda _stage: None))
+        await eventually(lambda: len(school.people) > len(CLASS), "the class")
+        assert [person.username for person in school.people[:1]] == ["ines"]
+        seeding.cancel()
+        await asyncio.wait({seeding})
+        assert seeding.cancelled()
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+        cluster_ms = await school.nodes[0].link.call(GetClusterTime())
+        assert cluster_ms == pytest.approx(real_ms(), abs=MINUTE)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.integration
+@pytest.mark.real_kdf
+def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(school: WeekSixSchool) -> None:
+    async def scenario() -> None:
+        await school.seed(lambda _stage: None)
+        await check_instructor(await open_session(school, "omar"))
+        await check_student(await open_session(school, "mia"))
+        await check_administrator(await open_session(school, "ines"))
+        check_loopback_only()
+        first = school.nodes[0]
+        await school.kill(first)
+        await school.restart(first)
+        await find_leader(school.nodes)
+
+    asyncio.run(scenario())
+
+
+async def check_instructor(omar: Session) -> None:
+    course = next(row.course for row in await list_courses(omar) if row.content == algorithms.COURSE)
+    details = await load_course_details(omar, course=course)
+    assert len(details.sections) == 6
+    book = await load_gradebook(omar, course=course)
+    assert len(book.lines) == 25
+    graded = [
+        column
+        for column in zip(*(line.cells for line in book.lines), strict=True)
+        if any(cell.record for cell in column)
+    ]
+    assert len(graded) >= 8
+    lists = {
+        row.content.title: await load_grading_list(omar, assignment=row.assignment)
+        for row in details.assignments
+    }
+    for homework in (algorithms.STEPS, algorithms.HANDSHAKES, algorithms.SEARCH, algorithms.HALVES):
+        rows = lists[homework.title].rows
+        assert {row.username for row in rows if row.is_late} == set(homework.late)
+        assert {row.username for row in rows if row.exempt} == set(homework.exempt)
+        assert {row.username for row in rows if not row.versions} == {*homework.missing, *homework.exempt}
+        for version in (version for row in rows for version in row.versions):
+            assert Term.start_ms() < version.timestamp < school_time(-1, "23:59")
+            assert abs(version.timestamp - version.queued_at) < 2 * MINUTE
+    halves = lists[algorithms.HALVES.title]
+    assert halves.rubric is not None
+    assert sum(row.needs_grading for row in halves.rows) == 10
+    assert sum(row.has_unreleased_changes for row in halves.rows) == 4
+    scores = [
+        row.released_grade.points for row in lists[algorithms.SEARCHING_QUIZ].rows if row.released_grade
+    ]
+    assert len(scores) == 24
+    assert len(set(scores)) > 3
+    assert Counter(item.kind for item in await load_inbox(omar)) == {InboxKind.QUESTION: 2, InboxKind.LATE: 1}
+
+
+async def check_student(mia: Session) -> None:
+    statuses = await mia.query(list_student_statuses, mia.person.number, ())
+    open_work = {row.title for row in statuses if row.is_outstanding and row.due > real_ms()}
+    assert open_work >= {"Sorting by Hand", algorithms.SORTING_QUIZ}
+    assert [row.title for row in statuses if row.has_unread_grade] == [algorithms.HALVES.title]
+    assert len(await load_inbox(mia)) <= 6
+
+
+async def check_administrator(ines: Session) -> None:
+    assert [row.username for row in filter_never_signed_in(await list_accounts(ines))] == ["noah"]
+    overview = await load_overview(ines, include_tutors=False)
+    assert (overview.storage_notice, overview.clock_warning, overview.status.alarm_text) == ("", "", "")
+    assert [item.kind for item in await load_inbox(ines)] == [InboxKind.BACKUP]
+
+
+def check_loopback_only() -> None:
+    """The passphrase is public, so no other computer may reach the school."""
+    sockets = [row for child in psutil.Process().children(recursive=True) for row in child.net_connections()]
+    listening = [row for row in sockets if row.status == psutil.CONN_LISTEN or row.type == socket.SOCK_DGRAM]
+    assert {row.laddr.ip for row in listening} == {"127.0.0.1"}

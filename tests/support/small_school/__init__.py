@@ -1,0 +1,1 @@
+"""Sample content for tests: the demo's courses, with three students and little work."""
