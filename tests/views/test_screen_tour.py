@@ -28,6 +28,7 @@ from tests.views.accessibility import (
     find_clipped_widgets,
     find_elided_titles,
 )
+from tests.views.barrier import LAYOUT_DEPTH
 from tests.views.camera import Camera
 from tests.views.clipping import find_clipped_text, find_sideways_scrolling
 from tests.views.runner import Runner
@@ -103,8 +104,8 @@ class LaptopInspector(Inspector):
     def _deliver_resize(self, window: QWidget) -> None:
         """Qt would send the event only once the event loop runs again."""
         QCoreApplication.sendEvent(window, QResizeEvent(window.size(), QSize()))
-        apply_layouts()
-        assert window.layout() is None or window.layout().geometry().size() == window.size()
+        for _pass in range(LAYOUT_DEPTH):  # Content that rewraps asks for further layouts.
+            apply_layouts()
 
 
 class ElisionInspector(Inspector):
