@@ -9,7 +9,7 @@ import contextlib
 import logging
 import math
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 
@@ -156,21 +156,10 @@ class BlobReconciler:
 
     def _scan(self) -> None:
         """Pick up newly required blobs, or rescan all of them after a file was lost."""
-        if self._must_rescan:
-            self._missing.clear()
         if self._must_rescan or self._store.loss_count != self._loss_count:
-            self._loss_count, self._must_rescan = self._store.loss_count, False
-            self._complete.clear()
-            self._scanned_index = 0
-            for blob in self._missing.values():
-                blob.allowances.clear()
+            self._restart_scan()
         required = self._required(self._scanned_index)
-        previous, self._materials = self._materials, dict.fromkeys(required.materials)
-        for digest in (previous.keys() - self._materials.keys()) & self._missing.keys():
-            if not self._missing[digest].allowances:
-                del self._missing[digest]
-        for digest in self._materials.keys() - self._complete:
-            self._missing.setdefault(digest, _MissingBlob())
+        self._replace_materials(required.materials)
         for digest, index in required.submissions:
             self._scanned_index = index
             if digest not in self._complete:
@@ -180,6 +169,27 @@ class BlobReconciler:
             self._scanned_index = max(self._scanned_index, allowance.index)
             for digest in set(allowance.manifests) - self._complete:
                 self._missing.setdefault(digest, _MissingBlob()).allowances.append(allowance)
+
+    def _restart_scan(self) -> None:
+        if self._must_rescan:
+            self._missing.clear()
+        self._must_rescan = False
+        self._loss_count = self._store.loss_count
+        self._complete.clear()
+        self._scanned_index = 0
+        for blob in self._missing.values():
+            blob.allowances.clear()
+
+    def _replace_materials(self, materials: Iterable[bytes]) -> None:
+        """Require these course files, and stop fetching those that nothing requires any longer."""
+        previous = self._materials
+        self._materials = dict.fromkeys(materials)
+        dropped = previous.keys() - self._materials.keys()
+        for digest in dropped & self._missing.keys():
+            if not self._missing[digest].allowances:
+                del self._missing[digest]
+        for digest in self._materials.keys() - self._complete:
+            self._missing.setdefault(digest, _MissingBlob())
 
     async def _fetch_loop(self) -> None:
         while True:

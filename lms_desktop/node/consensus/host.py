@@ -432,14 +432,7 @@ class RaftHost:
             self._pending.on_result(result)
         if update.truncate_from is not None:
             self._pending.on_truncated(update.truncate_from, update.leader)
-        role = (update.role, update.leader, update.term)
-        if role != self._role:
-            if update.leader is not None and update.leader != self._role[1]:
-                _log.info("term %d: machine %d is the leader", update.term, update.leader)
-            self._role = role
-            if update.leader is not None:
-                self.alarms.clear(Alarm.LEADER_REJECTED)
-            self._on_role_change.notify()
+        self._track_role(update)
         if update.configuration is not None:
             self.transport.keep_connected(self.voters)
         if update.fetch is not None:
@@ -450,6 +443,19 @@ class RaftHost:
             self.alarms.set(Alarm.PEER_ROLLED_BACK, machines=format_machine_ids(update.regressed))
         for context, index in update.read_states:
             self._on_read_index.notify(context, index)
+
+    def _track_role(self, update: Update) -> None:
+        """Notify listeners if the role, leader or term has changed."""
+        role = (update.role, update.leader, update.term)
+        if role == self._role:
+            return
+        previous_leader = self._role[1]
+        self._role = role
+        if update.leader is not None:
+            if update.leader != previous_leader:
+                _log.info("term %d: machine %d is the leader", update.term, update.leader)
+            self.alarms.clear(Alarm.LEADER_REJECTED)
+        self._on_role_change.notify()
 
     def _apply(self) -> None:
         """Apply one batch of committed entries and report the outcomes."""

@@ -276,20 +276,27 @@ def check_configurations(
             return Cutoff(offset, f"its configuration at entry {entry.index} is not valid ({error})")
         if admitted_index >= entry.index:
             return Cutoff(offset, f"its configuration at entry {entry.index} refers to a later one")
-        if entry.index <= trusted_index:
-            current = proposed
-            continue
-        if admitted_index > registry.applied:
-            return Cutoff(offset, None)
-        voters = {server.machine for server in current.voters}
-        members = voters | {server.machine for server in current.learners}
-        for server in proposed.voters:
-            if server.machine not in voters and not registry.is_storage_node(server.machine):
-                return Cutoff(offset, f"it promotes machine {server.machine}, which is not a storage node")
-        for server in proposed.learners:
-            if server.machine not in members and not registry.is_enrolled(server.machine):
-                return Cutoff(offset, f"it adds machine {server.machine}, which is not enrolled")
+        if entry.index > trusted_index:
+            if admitted_index > registry.applied:
+                return Cutoff(offset, None)
+            if problem := _check_new_members(current, proposed, registry):
+                return Cutoff(offset, problem)
         current = proposed
+    return None
+
+
+def _check_new_members(
+    current: Configuration, proposed: Configuration, registry: MachineRegistry
+) -> str | None:
+    """Return why a voter or learner that `proposed` adds is not allowed, or None if all are."""
+    voters = {server.machine for server in current.voters}
+    members = voters | {server.machine for server in current.learners}
+    for server in proposed.voters:
+        if server.machine not in voters and not registry.is_storage_node(server.machine):
+            return f"it promotes machine {server.machine}, which is not a storage node"
+    for server in proposed.learners:
+        if server.machine not in members and not registry.is_enrolled(server.machine):
+            return f"it adds machine {server.machine}, which is not enrolled"
     return None
 
 

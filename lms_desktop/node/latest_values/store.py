@@ -4,7 +4,7 @@ import asyncio
 import logging
 import secrets
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
@@ -324,20 +324,17 @@ class ValueStore:
         if not any(value.verify(self._cluster_id, key) for key in put.public_keys):
             return PutStatus.BAD_SIGNATURE
         held = self._by_author.get(value.author, {})
-        current, info = held.get(value.key), ValueInfo.of(value, put.times)
+        current = held.get(value.key)
+        info = ValueInfo.of(value, put.times)
         if current is not None and current.version >= info.version:
             if current.signature != info.signature:
                 return PutStatus.SUPERSEDED
             if put.is_witnessed:
                 self._set_times(db, current, _merge_times(current.times, put.times))
             return PutStatus.STORED
-        after, quota = (held | {info.key: info}).values(), self._quota
-        if (
-            self._total_bytes + info.size - (current.size if current else 0) > quota.total_bytes
-            or len(after) > quota.author_values
-            or sum(other.size for other in after) > quota.author_bytes
-            or sum(other.blob_bytes for other in after) > quota.author_blob_bytes
-        ):
+        authors_values = (held | {info.key: info}).values()
+        added_bytes = info.size - (current.size if current else 0)
+        if self._exceeds_quota(added_bytes, authors_values):
             return PutStatus.FULL
         db.execute(
             "INSERT OR REPLACE INTO latest_values VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -345,12 +342,29 @@ class ValueStore:
         )
         self._index(info)
         if info.attempt and not put.is_witnessed:
-            # Noted on the earlier saves, because the author can overwrite this one after an exam has ended.
-            for other in after:
-                is_sibling = other.attempt == info.attempt and other.key[:2] == info.key[:2]
-                if is_sibling and other is not info and other.times.followed is None:
-                    self._set_times(db, other, replace(other.times, followed=put.times.received))
+            self._mark_followed(db, info, authors_values)
         return PutStatus.STORED
+
+    def _exceeds_quota(self, added_bytes: int, authors_values: Collection[ValueInfo]) -> bool:
+        quota = self._quota
+        return (
+            self._total_bytes + added_bytes > quota.total_bytes
+            or len(authors_values) > quota.author_values
+            or sum(info.size for info in authors_values) > quota.author_bytes
+            or sum(info.blob_bytes for info in authors_values) > quota.author_blob_bytes
+        )
+
+    def _mark_followed(
+        self, db: sqlite3.Connection, latest: ValueInfo, authors_values: Collection[ValueInfo]
+    ) -> None:
+        """Note on an attempt's earlier saves when `latest` followed them.
+
+        The author can overwrite `latest` itself after an exam has ended.
+        """
+        for other in authors_values:
+            is_sibling = other.attempt == latest.attempt and other.key[:2] == latest.key[:2]
+            if is_sibling and other is not latest and other.times.followed is None:
+                self._set_times(db, other, replace(other.times, followed=latest.times.received))
 
     def _changes(self, after: ChangeCursor) -> ValueChanges:
         seen, now = after[1] if after[0] == self.run else 0, self._now_ms()

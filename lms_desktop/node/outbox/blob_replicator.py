@@ -351,11 +351,7 @@ class BlobReplicator:
         outcome = self._ledger.outcome(envelope.author, envelope.client_session, envelope.seq)
         # A committed command was verified then; its author's keys may have been reset since.
         if outcome is None or outcome.envelope_hash != envelope_hash(envelope.raw):
-            author = rules.get_principal(self._ledger.db, envelope.author)
-            if author is None or author.public is None:
-                raise PeerError("unknown_author", "This storage node does not know the author yet")
-            if not envelope.verify(self._require_cluster_id(), author.public):
-                raise PeerError(BAD_SIGNATURE, "The signature is invalid")
+            self._verify_author(envelope)
         attached, size = attached_blob(envelope) or (None, 0)
         if attached != digest:
             raise PeerError("wrong_file", "The blob does not belong to the command")
@@ -371,6 +367,13 @@ class BlobReplicator:
             code = Outcome.SEQ_USED
         if code:
             raise PeerError(REJECTED, outcome_text(code))
+
+    def _verify_author(self, envelope: Envelope) -> None:
+        author = rules.get_principal(self._ledger.db, envelope.author)
+        if author is None or author.public is None:
+            raise PeerError("unknown_author", "This storage node does not know the author yet")
+        if not envelope.verify(self._require_cluster_id(), author.public):
+            raise PeerError(BAD_SIGNATURE, "The signature is invalid")
 
     def _require_cluster_id(self) -> bytes:
         cluster_id = self._ledger.cluster_id
@@ -413,20 +416,13 @@ class _ReplicationJob:
                         if await self._finish():
                             return
                         rounds += 1
-                    elif not self.ready and self._replicator._is_blocked(self._item):
-                        pause = WATCH_INTERVAL_S
                     elif not self.ready:
-                        await self._check_ready()
-                        pause = POLL_INTERVAL_S
+                        pause = await self._poll_readiness()
                 except NodeError as error:
                     _log.info("blob replication postponed: %s", error)
                     rounds += 1
                 else:
-                    if (
-                        rounds > 2
-                        and not self._item.is_pending
-                        and not self._replicator._looks_durable(self._item)
-                    ):
+                    if rounds > 2 and self._is_stalled():
                         pause = None  # only an attestation or a cluster change can help
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(pause):
@@ -437,6 +433,16 @@ class _ReplicationJob:
             await cancel_and_wait(*uploads.values())
             if self._replicator._jobs.get(self._item) is self:
                 del self._replicator._jobs[self._item]
+
+    async def _poll_readiness(self) -> float:
+        """Check whether the item is ready, unless it is blocked. Return the seconds until the next check."""
+        if self._replicator._is_blocked(self._item):
+            return WATCH_INTERVAL_S
+        await self._check_ready()
+        return POLL_INTERVAL_S
+
+    def _is_stalled(self) -> bool:
+        return not self._item.is_pending and not self._replicator._looks_durable(self._item)
 
     async def _release_if_absent(self) -> None:
         """Do not wait for course files that this node cannot send, as when only their title was edited."""
@@ -453,16 +459,10 @@ class _ReplicationJob:
             for storage_node in self._replicator._attesters(self._item)
             if storage_node not in self._item.attestations
         ]
-        for storage_node in [
-            storage_node
-            for storage_node in others
-            if storage_node in uploads and uploads[storage_node].done()
-        ]:
-            _log.error(
-                "upload to storage node %d crashed",
-                storage_node,
-                exc_info=uploads.pop(storage_node).exception(),
-            )
+        for storage_node in others:
+            if storage_node in uploads and uploads[storage_node].done():
+                error = uploads.pop(storage_node).exception()
+                _log.error("upload to storage node %d crashed", storage_node, exc_info=error)
         new = [storage_node for storage_node in others if storage_node not in uploads]
         if new:
             assert self._item.manifest is not None

@@ -146,6 +146,11 @@ class MemberStatus:
         """The member's identity in a Raft configuration."""
         return Server(self.machine, self.incarnation)
 
+    @property
+    def is_promotable(self) -> bool:
+        """Whether the member could serve as a voter now."""
+        return self.is_storage_node and self.is_caught_up and self.is_alive
+
 
 def target_voter_count(storage_node_count: int) -> int:
     """Return the desired number of voters: 1, 3 or 5."""
@@ -168,41 +173,62 @@ def next_configuration(
         The configuration to propose, or None if no change is needed or possible now.
     """
     statuses = {member.server: member for member in members}
-    voters, learners = configuration.voters, configuration.learners
+    voters = configuration.voters
     target = target_voter_count(sum(member.is_storage_node for member in members))
+    vacancies = _count_vacancies(voters, statuses, target)
+    with_learners = _update_learners(configuration, statuses, vacancies, replacing=len(voters) >= target)
+    if with_learners != configuration:
+        return with_learners
+    promotable = [server for server in configuration.learners if statuses[server].is_promotable]
+    needed = 2 if len(voters) % 2 and len(voters) < target else 1
+    if vacancies and len(promotable) >= needed:
+        return Configuration.of([*voters, promotable[0]], _without(configuration.learners, promotable[0]))
+    return _remove_voter(configuration, statuses, target, leader)
+
+
+def _count_vacancies(voters: Sequence[Server], statuses: Mapping[Server, MemberStatus], target: int) -> int:
+    if len(voters) > target:
+        return 0
+    staying = len(voters) - len(_leaving_voters(voters, statuses))
+    return target - staying
+
+
+def _leaving_voters(voters: Sequence[Server], statuses: Mapping[Server, MemberStatus]) -> list[Server]:
+    """Return the voters that were removed from the cluster, then those that should be replaced."""
     removed = [server for server in voters if server not in statuses]
     ineligible = [
         server
         for server in voters
         if server in statuses and (not statuses[server].is_storage_node or statuses[server].is_lost)
     ]
-    leaving = removed + ineligible
-    vacancies = max(0, target - (len(voters) - len(leaving))) if len(voters) <= target else 0
-    with_learners = _update_learners(configuration, statuses, vacancies, replacing=len(voters) >= target)
-    if with_learners != configuration:
-        return with_learners
-    promotable = [
-        server
-        for server in learners
-        if statuses[server].is_storage_node and statuses[server].is_caught_up and statuses[server].is_alive
-    ]
-    needed = 2 if len(voters) % 2 and len(voters) < target else 1
-    if vacancies and len(promotable) >= needed:
-        return Configuration.of([*voters, promotable[0]], _without(learners, promotable[0]))
+    return removed + ineligible
+
+
+def _remove_voter(
+    configuration: Configuration, statuses: Mapping[Server, MemberStatus], target: int, leader: int
+) -> Configuration | None:
+    """Demote or drop the first unneeded voter without which a quorum is still alive."""
+    voters = configuration.voters
     alive = [server for server in voters if server in statuses and statuses[server].is_alive]
     if len(alive) < quorum_size(len(voters)):
         return None
-    too_many = len(voters) > target
-    if not too_many:
-        leaving = removed if len(voters) > 1 else []  # Dropping a removed machine costs no availability.
-    removal_order = sorted(leaving, key=lambda server: (server in alive, server.machine == leader))
-    if too_many:
-        removal_order += [server for server in voters if server not in alive]
-        removal_order += [server for server in reversed(voters) if server.machine != leader]
-    for server in removal_order:
+
+    def offline_first_and_leader_last(server: Server) -> tuple[bool, bool]:
+        return server in alive, server.machine == leader
+
+    if len(voters) > target:
+        unneeded = sorted(_leaving_voters(voters, statuses), key=offline_first_and_leader_last)
+        unneeded += [server for server in voters if server not in alive]
+        unneeded += [server for server in reversed(voters) if server.machine != leader]
+    else:
+        # Dropping a removed machine costs no availability.
+        removed = [server for server in voters if server not in statuses]
+        unneeded = sorted(removed, key=offline_first_and_leader_last)
+    for server in unneeded:
         remaining = _without(voters, server)
         if len(_without(alive, server)) >= quorum_size(len(remaining)):
-            return Configuration.of(remaining, [*learners, server] if server in statuses else learners)
+            demoted = [server] if server in statuses else []
+            return Configuration.of(remaining, [*configuration.learners, *demoted])
     return None
 
 
@@ -227,10 +253,7 @@ def _update_learners(
     eligible = [
         server
         for server, member in statuses.items()
-        if member.is_storage_node
-        and member.is_caught_up
-        and member.is_alive
-        and (member.is_stable or not replacing)
+        if member.is_promotable and (member.is_stable or not replacing)
     ]
     additions = [server for server in eligible if server.machine not in present]
     return Configuration.of(configuration.voters, [*staying, *additions[: vacancies - len(promoting)]])

@@ -221,7 +221,7 @@ class Raft:
             self._step_leader(self._leader_state)
         return self._build_update()
 
-    def _handle_event(self, event: Event) -> None:
+    def _handle_event(self, event: Event) -> None:  # noqa: C901 - one case per type of event
         match event:
             case Receive():
                 self._receive(event)
@@ -333,15 +333,9 @@ class Raft:
     # --- Messages ---
 
     def _receive(self, event: Receive) -> None:
-        message, machine, incarnation = event.message, event.sender.machine, event.sender.incarnation
-        # A leader's incarnation is not checked, because others elected it and our configuration may be stale.
-        is_from_leader = type(message) in (AppendEntries, InstallSegments)
-        if (
-            not is_from_leader
-            and self._replica.configurations.incarnations.get(machine, incarnation) != incarnation
-        ):
-            return
-        if not self._accept_boot(machine, event.boot):
+        message = event.message
+        machine = event.sender.machine
+        if not self._accept_incarnation(event) or not self._accept_boot(machine, event.boot):
             return
         match message:
             case AppendEntries():
@@ -356,10 +350,19 @@ class Raft:
             case InstallSegments():
                 self._follower.on_install_segments(machine, message, self._now)
             case TimeoutNow(term):
-                if term == self.term and self.leader == machine and self._leader_state is None:
-                    self._election.campaign(self._now, self._seq + 1, pre_vote=False, transfer=True)
+                self._on_timeout_now(machine, term)
         if self._leader_state is not None and self._election.role is not RaftRole.LEADER:
             self._leader_state = None
+
+    def _accept_incarnation(self, event: Receive) -> bool:
+        """Return False if the configuration has another incarnation of the sender.
+
+        A leader's incarnation is not checked, because others elected it and our configuration may be stale.
+        """
+        if type(event.message) in (AppendEntries, InstallSegments):
+            return True
+        expected = self._replica.configurations.incarnations.get(event.sender.machine)
+        return expected is None or expected == event.sender.incarnation
 
     def _accept_boot(self, machine: int, boot: BootId) -> bool:
         """Record `boot` as the sender's latest and return True, or return False if it is stale.
@@ -383,6 +386,10 @@ class Raft:
             self._become_follower(reply.term, None)
         elif self._leader_state.on_append_reply(sender, reply, self._now):
             self._election.regressed.append(sender)
+
+    def _on_timeout_now(self, sender: int, term: int) -> None:
+        if term == self.term and self.leader == sender and self._leader_state is None:
+            self._election.campaign(self._now, self._seq + 1, pre_vote=False, transfer=True)
 
     # --- Leader ---
 

@@ -259,22 +259,11 @@ class Election:
         if request.term > self.term and not request.pre_vote:
             self.become_follower(request.term, None, now)
         last = self._replica.log.last
-        if request.pre_vote:
-            granted = request.term > self.term
-        else:
-            granted = (
-                request.term == self.term and not self._term_had_leader and self.voted_for in (0, sender)
-            )
         is_up_to_date = (request.last_term, request.last_index) >= (last.term, last.index)
         leader_timed_out = self.leader is not None and not has_leader
         if leader_timed_out and not is_up_to_date and sender in self._replica.configurations.voters:
             self.deadline = now  # The sender's log is too short to win, so campaign right away.
-        granted = granted and is_up_to_date and self.is_intact
-        if granted and request.match < self._replica.matches.get(sender):
-            granted = False
-            # A pre-vote, or a duplicate of a granted request, may merely be delayed.
-            if not request.pre_vote and self.voted_for != sender:
-                self.regressed.append(sender)
+        granted = is_up_to_date and self._decide_vote(sender, request)
         if granted and not request.pre_vote:
             if self.voted_for != sender:
                 self.voted_for = sender
@@ -282,3 +271,20 @@ class Election:
             self.reset_timer(now)
         term = request.term if granted else self.term
         self._deferred.add(sender, VoteReply(term, request.pre_vote, granted, self._replica.match))
+
+    def _decide_vote(self, sender: int, request: RequestVote) -> bool:
+        """Return whether to vote for a candidate whose log is up to date. Report one that has regressed."""
+        if request.pre_vote:
+            has_vote = request.term > self.term
+        else:
+            has_vote = (
+                request.term == self.term and not self._term_had_leader and self.voted_for in (0, sender)
+            )
+        if not has_vote or not self.is_intact:
+            return False
+        if request.match < self._replica.matches.get(sender):
+            # A pre-vote, or a duplicate of a granted request, may merely be delayed.
+            if not request.pre_vote and self.voted_for != sender:
+                self.regressed.append(sender)
+            return False
+        return True

@@ -44,6 +44,9 @@ from lms_desktop.protocol.consensus import (
 
 NO_DEADLINE: Final = 1 << 62
 
+_AppendCache = dict[tuple[int, bool], AppendEntries]
+"""The messages built in one step, by previous index and whether they have entries. Peers share them."""
+
 
 class ProgressState(Enum):
     """How the leader replicates to a peer. SEGMENTS corresponds to etcd's StateSnapshot."""
@@ -307,60 +310,61 @@ class Leader:
         notice_due = now >= self._commit_notice_at
         if heartbeat_due:
             self._heartbeat_at = now + self._settings.heartbeat_ms
-        cache: dict[tuple[int, bool], AppendEntries] = {}
-        base, last = self._log.base, self._log.last.index
-        segments: InstallSegments | None = None
-        max_inflight, max_inflight_bytes = (
-            self._settings.max_inflight_batches,
-            self._settings.max_inflight_bytes,
-        )
-        has_unsent_commit = False
+        cache: _AppendCache = {}
+        base = self._log.base
         for machine, peer in self.peers.items():
-            is_idle = True
-            if peer.next_index <= base.index:
+            is_behind_base = peer.next_index <= base.index
+            if is_behind_base:
                 peer.await_segments(base.index)
-                is_idle = False
             if peer.state is ProgressState.SEGMENTS:
-                if heartbeat_due or not is_idle:
-                    segments = segments or InstallSegments(
-                        self.term, self._round, base, self._matches.as_records()
-                    )
-                    messages.append((machine, segments))
+                if heartbeat_due or is_behind_base:
+                    install = InstallSegments(self.term, self._round, base, self._matches.as_records())
+                    messages.append((machine, install))
                 continue
-            while (
-                peer.next_index <= last
-                and not peer.is_paused
-                and len(peer.inflight) < max_inflight
-                and peer.inflight_bytes < max_inflight_bytes
-            ):
-                message = self._build_batch(peer.next_index, commit, cache)
-                messages.append((machine, message))
-                entries = message.entries
-                peer.on_sent(
-                    message.prev_index + len(entries), sum([len(entry.payload) for entry in entries])
-                )
+            appends = self._take_batches(peer, commit, cache)
+            if not appends and (heartbeat_due or (notice_due and peer.sent_commit < commit)):
+                appends.append(self._build_heartbeat(peer.next_index - 1, commit, cache))
+            for append in appends:
+                messages.append((machine, append))
                 peer.sent_commit = commit
-                is_idle = False
-            if is_idle and (heartbeat_due or (notice_due and peer.sent_commit < commit)):
-                messages.append((machine, self._build_heartbeat(peer.next_index - 1, commit, cache)))
-                peer.sent_commit = commit
-            if peer.sent_commit < commit:
-                has_unsent_commit = True
+        self._schedule_commit_notice(commit, now)
+        self._send_timeout_now(messages)
+
+    def _take_batches(self, peer: Progress, commit: int, cache: _AppendCache) -> list[AppendEntries]:
+        """Return the batches that flow control allows for `peer`, and record them as sent."""
+        batches = []
+        while (
+            peer.next_index <= self._log.last.index
+            and not peer.is_paused
+            and len(peer.inflight) < self._settings.max_inflight_batches
+            and peer.inflight_bytes < self._settings.max_inflight_bytes
+        ):
+            batch = self._build_batch(peer.next_index, commit, cache)
+            size = sum([len(entry.payload) for entry in batch.entries])
+            peer.on_sent(batch.prev_index + len(batch.entries), size)
+            batches.append(batch)
+        return batches
+
+    def _schedule_commit_notice(self, commit: int, now: int) -> None:
+        """Keep a notice scheduled for as long as a peer has not been sent the commit index."""
+        has_unsent_commit = any(
+            peer.sent_commit < commit and peer.state is not ProgressState.SEGMENTS
+            for peer in self.peers.values()
+        )
         if not has_unsent_commit:
             self._commit_notice_at = NO_DEADLINE
-        elif notice_due or self._commit_notice_at == NO_DEADLINE:
+        elif now >= self._commit_notice_at or self._commit_notice_at == NO_DEADLINE:
             self._commit_notice_at = now + self._settings.commit_notice_ms
-        if (
-            self.transferee is not None
-            and not self._timeout_now_sent
-            and self.peers[self.transferee].match_index == last
-        ):
+
+    def _send_timeout_now(self, messages: list[tuple[int, Message]]) -> None:
+        """Tell the target of a leadership transfer to campaign, once it has the whole log (§3.10)."""
+        if self.transferee is None or self._timeout_now_sent:
+            return
+        if self.peers[self.transferee].match_index == self._log.last.index:
             self._timeout_now_sent = True
             messages.append((self.transferee, TimeoutNow(self.term)))
 
-    def _build_batch(
-        self, start: int, commit: int, cache: dict[tuple[int, bool], AppendEntries]
-    ) -> AppendEntries:
+    def _build_batch(self, start: int, commit: int, cache: _AppendCache) -> AppendEntries:
         message = cache.get((start - 1, True))
         if message is None:
             stop = min(start + self._settings.max_batch_entries, self._log.last.index + 1)
@@ -368,9 +372,7 @@ class Leader:
             message = cache[start - 1, True] = self._build_append(start - 1, commit, entries)
         return message
 
-    def _build_heartbeat(
-        self, prev_index: int, commit: int, cache: dict[tuple[int, bool], AppendEntries]
-    ) -> AppendEntries:
+    def _build_heartbeat(self, prev_index: int, commit: int, cache: _AppendCache) -> AppendEntries:
         message = cache.get((prev_index, False))
         if message is None:
             message = cache[prev_index, False] = self._build_append(prev_index, commit, ())

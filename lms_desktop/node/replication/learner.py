@@ -208,7 +208,8 @@ class ReplicationServer:
         is_far_behind = self._announceable_index - after > MAX_PULL_ENTRIES
         if not self._can_serve(sender.machine, is_far_behind, request.starved):
             return self._redirect(sender.machine)
-        if (conflict := self._find_conflict(after, request.head)) is not None:
+        conflict = self._find_conflict(after, request.head)
+        if conflict is not None:
             if not self._can_announce:
                 raise PeerError("head_mismatch", f"Entry {after} has a different hash on this node")
             return PulledEntries((), self._sign_announcement(conflict).raw)
@@ -219,12 +220,16 @@ class ReplicationServer:
             return self._redirect(sender.machine)
         if not is_far_behind:
             self._last_poll_at[sender.machine] = self._loop.time()
-        deadline = self._loop.time() + request.wait_ms / 1000
+        return await self._long_poll(sender.machine, after, request.wait_ms)
+
+    async def _long_poll(self, machine: int, after: int, wait_ms: int) -> PulledEntries | PullRedirect:
+        """Wait until there is something new for a learner whose log ends at `after`, or `wait_ms` pass."""
+        deadline = self._loop.time() + wait_ms / 1000
         while True:
             announced = self._announced
             if self._loop.time() >= self._latest_at + ANNOUNCE_INTERVAL_S:
                 self._announce()
-            response = self._build_response(sender.machine, after)
+            response = self._build_response(machine, after)
             if response is not None:
                 return response
             self._pending_polls += 1

@@ -101,7 +101,8 @@ class SnapshotInstaller:
 
     async def _choose(self) -> tuple[SnapshotManifest, set[int]] | None:
         """Poll peers until a snapshot is certified or none can be. Return it with its likely sources."""
-        nonce, deadline = random_bytes(16), time.monotonic() + self._timeouts.snapshot_wait_s
+        nonce = random_bytes(16)
+        deadline = time.monotonic() + self._timeouts.snapshot_wait_s
         offers: dict[int, SnapshotOffer] = {}
         voter_sets: dict[int, VoterKeys] = {}
         polls: dict[int, asyncio.Task[None]] = {}
@@ -129,11 +130,9 @@ class SnapshotInstaller:
                     await asyncio.wait_for(changed.wait(), RETRY_DELAY_S)
                 changed.clear()
                 signatures = self._usable_snapshots(offers)
-                for manifest in sorted(signatures, key=lambda offered: -offered.position.index):
-                    message, signed = manifest.message(self._cluster.cluster_id, nonce), signatures[manifest]
-                    for voters in set(voter_sets.values()):
-                        if is_signed_by_majority(voters, message, signed.items()):
-                            return manifest, {*signed, *dict(voters)}
+                choice = self._newest_certified(signatures, set(voter_sets.values()), nonce)
+                if choice is not None:
+                    return choice
                 holders = {machine for signed in signatures.values() for machine in signed}
                 without = {machine for machine, offer in offers.items() if not offer.pending} - holders
                 if voter_sets and all(_blocks_majority(without, voters) for voters in voter_sets.values()):
@@ -141,6 +140,21 @@ class SnapshotInstaller:
             return None
         finally:
             await asyncio.gather(*map(cancel_and_wait, polls.values()))
+
+    def _newest_certified(
+        self,
+        signatures: Mapping[SnapshotManifest, Mapping[int, bytes]],
+        voter_sets: Collection[VoterKeys],
+        nonce: bytes,
+    ) -> tuple[SnapshotManifest, set[int]] | None:
+        """Return the newest snapshot that a majority of voters has signed, and its likely sources."""
+        for manifest in sorted(signatures, key=lambda offered: -offered.position.index):
+            message = manifest.message(self._cluster.cluster_id, nonce)
+            signed = signatures[manifest]
+            for voters in voter_sets:
+                if is_signed_by_majority(voters, message, signed.items()):
+                    return manifest, {*signed, *dict(voters)}
+        return None
 
     def _verify_voters(self, offer: SnapshotOffer) -> VoterKeys | None:
         genesis = Genesis.parse(offer.genesis)

@@ -785,17 +785,9 @@ class PeerTransport:
         if len(frames) != 3 or self._header is None:
             raise WireError("A message must have a header and a body.")
         frame = frames[1].bytes
-        cached = self._header_cache.get(key)
-        if cached is not None and cached[0] == frame:
-            header = cached[1]
-        else:
-            header = decode(Header, frame[1:], limit=256)
-            if machine and header.machine == machine and header.cluster_id == self._header.cluster_id:
-                self.versions.record_peer_range(machine, (header.lowest, header.highest))
-            if not self.versions.supports(frame[0]):
-                self.dropped.record(UNKNOWN_VERSION, machine)
-                return None
-            self._header_cache[key] = frame, header  # At most one entry per authenticated key.
+        header = self._decode_header(key, machine, frame)
+        if header is None:
+            return None
         if header.cluster_id != self._header.cluster_id:
             self.dropped.record(WRONG_CLUSTER, machine)
         elif header.machine != machine:
@@ -807,6 +799,20 @@ class PeerTransport:
             is_superseded = bool(machine) and not self._observe_boot(machine, header)
             return Sender(machine, token, header, is_superseded, frame[0])
         return None
+
+    def _decode_header(self, key: bytes, machine: int, frame: bytes) -> Header | None:
+        """Return the header in `frame`, or None if its protocol version is not supported."""
+        cached = self._header_cache.get(key)
+        if cached is not None and cached[0] == frame:
+            return cached[1]
+        header = decode(Header, frame[1:], limit=256)
+        if machine and header.machine == machine and header.cluster_id == self.header.cluster_id:
+            self.versions.record_peer_range(machine, (header.lowest, header.highest))
+        if not self.versions.supports(frame[0]):
+            self.dropped.record(UNKNOWN_VERSION, machine)
+            return None
+        self._header_cache[key] = frame, header  # At most one entry per authenticated key.
+        return header
 
     def _observe_boot(self, machine: int, header: Header) -> bool:
         """Record the sender's boot and contact time. Return False if the boot is superseded."""

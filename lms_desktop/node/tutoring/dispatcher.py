@@ -97,6 +97,28 @@ class OpenQuestion:
         """Whether the sources so far can serve as the answer."""
         return self.relevance is not None and bool(self.sources) and not self.needs_model
 
+    def record_progress(
+        self, update: QuestionQueued | RelevanceChecked | SourcesRetrieved | TextDelta
+    ) -> None:
+        """Note an update that is not terminal, and stream it unless it is a repetition."""
+        match update:
+            case QuestionQueued(position=position):
+                self.started = self.started or position == 0
+                self.position = position
+            case RelevanceChecked():
+                if self.relevance == update:  # repeated by a replacement worker
+                    return
+                self.relevance = update
+                if update.reason == RelevanceReason.WORK_CHECK:  # older apps would display the code
+                    return
+            case SourcesRetrieved(sources=sources):
+                if self.sources == sources:
+                    return
+                self.sources = sources
+            case TextDelta():
+                self.streamed = True
+        self.stream.add(update)
+
 
 class QuestionDispatcher:
     """Authorises questions, passes them to the local worker, and signs the answers.
@@ -243,32 +265,15 @@ class QuestionDispatcher:
             case AnswerFinished():
                 question.sent = False
                 self._sign_answer(question, update)
-                return
             case AnswerFailed(code="cancelled") if question.rebalancing:
                 self._rebalanced_ids.append(report.id)
                 self._rebalance_after = time.monotonic() + self._timeouts.rebalance_cooldown_s
                 self._discard(question)
-                return
             case AnswerFailed() | WorkerBusy():
                 question.sent = False
                 self._give_up(question, update)
-                return
-            case QuestionQueued(position=position):
-                question.started = question.started or position == 0
-                question.position = position
-            case RelevanceChecked():
-                if question.relevance == update:  # repeated by a replacement worker
-                    return
-                question.relevance = update
-                if update.reason == RelevanceReason.WORK_CHECK:  # older apps would display the code
-                    return
-            case SourcesRetrieved(sources=sources):
-                if question.sources == sources:
-                    return
-                question.sources = sources
-            case TextDelta():
-                question.streamed = True
-        question.stream.add(update)
+            case _:
+                question.record_progress(update)
 
     def on_worker_exit(self, crashed: bool) -> None:
         """Requeue the worker's questions, and fail those that have now seen two crashes."""
