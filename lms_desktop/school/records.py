@@ -434,6 +434,30 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
         require(used + command.linked_bytes <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
 
 
+def _store_content(db: Database, command: RecordSave, ctx: CommandContext, item: int) -> None:
+    """Store a record's encrypted content, and the keys of its readers."""
+    course, assignment, student, _slot = command.address
+    store_item(
+        db, command, ctx, command.type, command.content, course=course, assignment=assignment, student=student
+    )
+    for key in command.groups:
+        set_recipient(db, item, key.group, key.wrapped_key)
+    if command.disclosed_key is not None and command.embargo is not None:
+        store_embargoed_key(db, item, command.embargo, command.disclosed_key)
+    elif command.disclosed_key is not None:
+        set_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
+
+
+def _prune_versions(
+    db: Database, policy: RecordPolicy, earlier: list[_Version], *, is_released: bool
+) -> None:
+    """Make room for a new version. Unless it is released, keep the one that the student can see."""
+    visible = None if is_released else next((version for version in earlier if version.is_released), None)
+    for version in earlier[policy.versions - 1 :]:
+        if version is not visible:
+            _delete_version(db, version.item)
+
+
 @rule(
     RecordSave,
     300,
@@ -444,7 +468,8 @@ def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, earli
 )
 def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
     require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
-    policy, address = RECORD_TYPES[command.type].POLICY, command.address
+    policy = RECORD_TYPES[command.type].POLICY
+    address = command.address
     require(policy.since <= active_rules_version(db), Outcome.UNKNOWN_KIND)
     if not policy.allows_archived:
         require_active_course(db, command.slot if policy.readers is Readers.OTHER_COURSE else command.course)
@@ -456,23 +481,16 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     RECORD_TYPES[command.type].validate(db, command, ctx)
     item = require_new_item(db, ctx)
 
-    course, assignment, student, _slot = address
-    store_item(
-        db, command, ctx, command.type, command.content, course=course, assignment=assignment, student=student
-    )
-    for key in command.groups:
-        set_recipient(db, item, key.group, key.wrapped_key)
-    if command.disclosed_key is not None and command.embargo is not None:
-        store_embargoed_key(db, item, command.embargo, command.disclosed_key)
-    elif command.disclosed_key is not None:
-        set_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
+    _store_content(db, command, ctx, item)
     is_released = command.content.student is not None
-    edited_at, conflicting = min(command.edited_at or ctx.timestamp, ctx.timestamp), False
-    if earlier and (last := earlier[0]).item != command.replaces:
+    edited_at = min(command.edited_at or ctx.timestamp, ctx.timestamp)
+    conflicting = False
+    if earlier and earlier[0].item != command.replaces:
+        last = earlier[0]
         is_own = last.author == ctx.author
         if is_own and last.client_session != ctx.client_session and edited_at < last.edited_at:
             discard_item(db, item)
-            return RuleResult((item, False), policy.changes, course=course, audited=False)
+            return RuleResult((item, False), policy.changes, course=address.course, audited=False)
         conflicting = not is_own or bool(last.conflicting)
     insert(
         db,
@@ -489,14 +507,11 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     )
     links = [(ctx.index, manifest) for manifest in command.linked_blobs]
     db.executemany("INSERT OR IGNORE INTO school_linked_blobs VALUES (?, ?)", links)
-    visible = None if is_released else next((version for version in earlier if version.is_released), None)
-    for version in earlier[policy.versions - 1 :]:
-        if version is not visible:
-            _delete_version(db, version.item)
+    _prune_versions(db, policy, earlier, is_released=is_released)
     return RuleResult(
         (item, conflicting),
         policy.changes,
-        course=course,
+        course=address.course,
         person=command.student,
         count=int(policy.per_student),
         subject=command.type,

@@ -3,6 +3,8 @@
 The tables store structured data only. Audit messages are formatted when read, in the reader's language.
 """
 
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from typing import Annotated
 
 from msgspec import Meta
@@ -89,11 +91,60 @@ CREATE INDEX IF NOT EXISTS school_audit_erasures ON school_audit (person, positi
 """)
 
 
+_ErasedForms = Mapping[int, tuple[int, bytes]]
+"""The command kind and the hash of the erased form, by log index."""
+
 _TAUGHT_OVERRIDES = """
 SELECT o.position FROM school_overrides o
 JOIN school_staff s ON s.course = o.course AND s."group" = 0
 WHERE s.person = ? AND o.position
 """
+
+
+def _require_purge_permission(
+    db: Database, command: Purge, ctx: CommandContext, *, is_automatic: bool
+) -> None:
+    """Administrators may erase anything, machines only ended grants, and staff their courses' overrides."""
+    if not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR:
+        return
+    require(command.person is None, Outcome.NOT_ADMINISTRATOR)
+    if is_automatic:
+        have_ended = set(command.entries) <= set(ended_grant_entries(db, ctx.timestamp))
+        require(have_ended, Outcome.NOT_ADMINISTRATOR)
+    else:
+        overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
+        require(len(overrides) == len(command.entries), Outcome.NOT_ADMINISTRATOR)
+
+
+def _require_erasable(entries: Sequence[int], ctx: CommandContext) -> _ErasedForms:
+    """Return the erased forms of `entries` and of any duplicates of the same commands."""
+    require(all(first < second for first, second in pairwise(entries)), Outcome.DUPLICATE)
+    require(ctx.log is not None and max(entries, default=0) < ctx.index, Outcome.UNKNOWN_ENTRY)
+    assert ctx.log is not None
+    erased_forms = ctx.log.erased_forms(entries)
+    require(erased_forms.keys() >= set(entries), Outcome.UNKNOWN_ENTRY)
+    require(all(is_erasable(kind) for kind, _hash in erased_forms.values()), Outcome.NOT_ERASABLE)
+    return erased_forms
+
+
+def _erase_entries(db: Database, erased_forms: _ErasedForms, ctx: CommandContext) -> _ErasedForms:
+    """Erase the rows of the entries that are not erased yet, and return those entries in log order."""
+    rows = execute_for_entries(db, "SELECT position FROM school_erased WHERE position", erased_forms)
+    erased = {row[0] for row in rows}
+    newly_erased = {index: form for index, form in sorted(erased_forms.items()) if index not in erased}
+    for kind in {kind for kind, _hash in newly_erased.values()}:
+        positions = [index for index, form in newly_erased.items() if form[0] == kind]
+        erase = COMMAND_SPECS[kind].erase
+        assert erase is not None
+        erase(db, positions)
+        execute_for_entries(
+            db, "UPDATE school_audit SET subject = ? WHERE subject_index", positions, ERASED_TEXT
+        )
+    db.executemany(
+        "INSERT INTO school_erased VALUES (?, ?, ?, ?)",
+        [(index, ctx.index, ctx.author, ctx.timestamp) for index in newly_erased],
+    )
+    return newly_erased
 
 
 @rule(
@@ -112,46 +163,15 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     require(command.entries or command.person, Outcome.INVALID)
     author = get_principal(db, ctx.author)
     is_automatic = author is not None and author.kind is PrincipalKind.MACHINE
-    is_administrator = not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR
-    require(is_administrator or command.person is None, Outcome.NOT_ADMINISTRATOR)
-    if is_automatic:
-        have_ended = set(command.entries) <= set(ended_grant_entries(db, ctx.timestamp))
-        require(have_ended, Outcome.NOT_ADMINISTRATOR)
-    elif not is_administrator:
-        overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
-        require(len(overrides) == len(command.entries), Outcome.NOT_ADMINISTRATOR)
+    _require_purge_permission(db, command, ctx, is_automatic=is_automatic)
     if command.person is not None:
-        role_of(db, command.person)
-    ascending = all(a < b for a, b in zip(command.entries, command.entries[1:], strict=False))
-    require(ascending, Outcome.DUPLICATE)
-    require(ctx.log is not None and max(command.entries, default=0) < ctx.index, Outcome.UNKNOWN_ENTRY)
-    assert ctx.log is not None
-    erased_forms = ctx.log.erased_forms(command.entries)
-    require(erased_forms.keys() >= set(command.entries), Outcome.UNKNOWN_ENTRY)
-    require(all(is_erasable(kind) for kind, _hash in erased_forms.values()), Outcome.NOT_ERASABLE)
-    erased = {
-        row[0]
-        for row in execute_for_entries(db, "SELECT position FROM school_erased WHERE position", erased_forms)
-    }
-    newly_erased = {
-        index: erased_form for index, erased_form in sorted(erased_forms.items()) if index not in erased
-    }
-    for kind in {kind for kind, _hash in newly_erased.values()}:
-        positions = [index for index, erased_form in newly_erased.items() if erased_form[0] == kind]
-        erase = COMMAND_SPECS[kind].erase
-        assert erase is not None
-        erase(db, positions)
-        execute_for_entries(
-            db, "UPDATE school_audit SET subject = ? WHERE subject_index", positions, ERASED_TEXT
-        )
-    db.executemany(
-        "INSERT INTO school_erased VALUES (?, ?, ?, ?)",
-        [(index, ctx.index, ctx.author, ctx.timestamp) for index in newly_erased],
-    )
+        role_of(db, command.person)  # Rejects an unknown person.
+    erased_forms = _require_erasable(command.entries, ctx)
+    newly_erased = _erase_entries(db, erased_forms, ctx)
     effects = tuple((index, erased_hash) for index, (_kind, erased_hash) in newly_erased.items())
     if is_automatic:
         return RuleResult(effects, Changes.ERASED, audited=False)
-    if is_administrator and command.person is not None:
+    if command.person is not None:
         end_grants(db, "person", command.person)
     return RuleResult(
         effects, ~Changes.NOTHING, person=command.person, count=len(newly_erased), subject=command.reason

@@ -216,84 +216,21 @@ def verify_receipt(
         context: Keys, voters and log data from the local ledger.
         commitment: The `file_commitment` of the claimed files. None skips that check, as on a node.
     """
-    checks: list[ReceiptCheck] = []
-
-    def add_check(
-        name: str, passed: bool | None, pass_message: str, fail_message: str, **params: int
-    ) -> None:
-        checks.append(ReceiptCheck(name, passed, fail_message if passed is False else pass_message, params))
-
-    add_check(
-        "school",
-        receipt.cluster_id == context.cluster_id,
-        N_("The receipt was issued by this school."),
-        N_("The receipt was issued by another school."),
-    )
     submission = parse_submission(receipt.envelope) if _is_signed_by_author(receipt, context) else None
-    if collected_from(receipt):
-        is_valid = N_("The collector's signature is valid. The student did not submit this work.")
-        is_invalid = N_("The collector's signature is invalid. The submission was altered.")
-    else:
-        is_valid = N_("The student's signature is valid.")
-        is_invalid = N_("The student's signature is invalid. The submission was altered.")
-    add_check("author", submission is not None, is_valid, is_invalid)
-    if commitment is not None:
-        add_check(
-            "files",
-            submission is not None and submission.file_commitment == commitment,
-            N_("The files match the submission."),
-            N_("The files do not match the submission."),
-        )
-    add_check(
-        "voter",
-        any(receipt.signer in voters for voters in context.voters)
-        and any(receipt.verify(b"", key) for key in context.keys(receipt.signer)),
-        N_("The school's signature is valid."),
-        N_("The school's signature is invalid. The receipt was altered."),
-    )
-    add_check(
-        "epoch",
-        None if receipt.epoch > len(context.epochs) else receipt.epoch > 0,
-        N_("The receipt refers to version {epoch} of the school's records.")
-        if receipt.epoch <= len(context.epochs)
-        else N_("This computer does not have version {epoch} of the school's records."),
-        N_("The receipt has an invalid version number."),
-        epoch=receipt.epoch,
-    )
-    last = last_surviving_index(receipt, context.epochs)
-    expected_entry = RecordedEntry(receipt.head, receipt.timestamp, 0, envelope_hash(receipt.envelope))
-    is_conclusive = context.is_conclusive(receipt.epoch) and last == receipt.index
-    in_ledger = context.entry == expected_entry if is_conclusive else None
-    inconclusive_message = (
-        N_("This computer has not synced entry {entry} yet.")
-        if last == receipt.index
-        else N_("The submission was lost when the school was restored to an earlier point (entry {last}).")
-    )
-    add_check(
-        "ledger",
-        in_ledger,
-        N_("The submission and its time match entry {entry} in the school's records.")
-        if in_ledger
-        else inconclusive_message,
-        N_("The submission does not match entry {entry} in the school's records.")
-        if context.entry is not None
-        else N_("The school's records are up to date and do not contain entry {entry}."),
-        entry=receipt.index,
-        last=last,
-    )
     machine = submission.machine if submission is not None else 0
-    storage_nodes, all_valid = _check_attestations(receipt, machine, context)
-    required = required_attestations(len(context.voters[0])) if context.voters else 0
-    add_check(
-        "attestations",
-        all_valid and len(storage_nodes) >= required,
-        N_("Copies confirmed on other storage computers: {storage_nodes}."),
-        N_("A storage confirmation is invalid, or too few copies were stored."),
-        storage_nodes=len(storage_nodes),
-    )
+    storage_nodes, all_valid = _verify_attestations(receipt, machine, context)
+    checks = [_check_school(receipt, context), _check_author(receipt, submission)]
+    if commitment is not None:
+        checks.append(_check_files(submission, commitment))
+    checks += [
+        _check_voter(receipt, context),
+        _check_epoch(receipt, context),
+        _check_ledger(receipt, context),
+        _check_copies(storage_nodes, context, all_valid=all_valid),
+    ]
     if any(check.passed is False for check in checks):
         state = ReceiptState.INVALID
-    elif last < receipt.index:
+    elif last_surviving_index(receipt, context.epochs) < receipt.index:
         state = ReceiptState.LOST
     elif any(
         is_durably_replicated(len(voters), storage_nodes, (set(receipt.voters) & set(voters)) - {machine})
@@ -306,6 +243,99 @@ def verify_receipt(
     return ReceiptVerification(state, tuple(checks), storage_nodes)
 
 
+def _pass_or_fail(
+    name: str, passed: bool, pass_message: str, fail_message: str, **params: int
+) -> ReceiptCheck:
+    return ReceiptCheck(name, passed, pass_message if passed else fail_message, params)
+
+
+def _check_school(receipt: Receipt, context: VerificationContext) -> ReceiptCheck:
+    return _pass_or_fail(
+        "school",
+        receipt.cluster_id == context.cluster_id,
+        N_("The receipt was issued by this school."),
+        N_("The receipt was issued by another school."),
+    )
+
+
+def _check_author(receipt: Receipt, submission: Submission | None) -> ReceiptCheck:
+    if collected_from(receipt):
+        pass_message = N_("The collector's signature is valid. The student did not submit this work.")
+        fail_message = N_("The collector's signature is invalid. The submission was altered.")
+    else:
+        pass_message = N_("The student's signature is valid.")
+        fail_message = N_("The student's signature is invalid. The submission was altered.")
+    return _pass_or_fail("author", submission is not None, pass_message, fail_message)
+
+
+def _check_files(submission: Submission | None, commitment: bytes) -> ReceiptCheck:
+    return _pass_or_fail(
+        "files",
+        submission is not None and submission.file_commitment == commitment,
+        N_("The files match the submission."),
+        N_("The files do not match the submission."),
+    )
+
+
+def _check_voter(receipt: Receipt, context: VerificationContext) -> ReceiptCheck:
+    is_voter = any(receipt.signer in voters for voters in context.voters)
+    return _pass_or_fail(
+        "voter",
+        is_voter and any(receipt.verify(b"", key) for key in context.keys(receipt.signer)),
+        N_("The school's signature is valid."),
+        N_("The school's signature is invalid. The receipt was altered."),
+    )
+
+
+def _check_epoch(receipt: Receipt, context: VerificationContext) -> ReceiptCheck:
+    if receipt.epoch > len(context.epochs):
+        message = N_("This computer does not have version {epoch} of the school's records.")
+        return ReceiptCheck("epoch", None, message, {"epoch": receipt.epoch})
+    return _pass_or_fail(
+        "epoch",
+        receipt.epoch > 0,
+        N_("The receipt refers to version {epoch} of the school's records."),
+        N_("The receipt has an invalid version number."),
+        epoch=receipt.epoch,
+    )
+
+
+def _check_ledger(receipt: Receipt, context: VerificationContext) -> ReceiptCheck:
+    last = last_surviving_index(receipt, context.epochs)
+    expected_entry = RecordedEntry(receipt.head, receipt.timestamp, 0, envelope_hash(receipt.envelope))
+    if last < receipt.index:
+        passed = None
+        message = N_(
+            "The submission was lost when the school was restored to an earlier point (entry {last})."
+        )
+    elif not context.is_conclusive(receipt.epoch):
+        passed = None
+        message = N_("This computer has not synced entry {entry} yet.")
+    elif context.entry is None:
+        passed = False
+        message = N_("The school's records are up to date and do not contain entry {entry}.")
+    elif context.entry != expected_entry:
+        passed = False
+        message = N_("The submission does not match entry {entry} in the school's records.")
+    else:
+        passed = True
+        message = N_("The submission and its time match entry {entry} in the school's records.")
+    return ReceiptCheck("ledger", passed, message, {"entry": receipt.index, "last": last})
+
+
+def _check_copies(
+    storage_nodes: Collection[int], context: VerificationContext, *, all_valid: bool
+) -> ReceiptCheck:
+    required = required_attestations(len(context.voters[0])) if context.voters else 0
+    return _pass_or_fail(
+        "attestations",
+        all_valid and len(storage_nodes) >= required,
+        N_("Copies confirmed on other storage computers: {storage_nodes}."),
+        N_("A storage confirmation is invalid, or too few copies were stored."),
+        storage_nodes=len(storage_nodes),
+    )
+
+
 def _is_signed_by_author(receipt: Receipt, context: VerificationContext) -> bool:
     try:
         envelope = Envelope.parse(receipt.envelope)
@@ -314,7 +344,7 @@ def _is_signed_by_author(receipt: Receipt, context: VerificationContext) -> bool
     return any(envelope.verify(receipt.cluster_id, key) for key in context.keys(envelope.author))
 
 
-def _check_attestations(
+def _verify_attestations(
     receipt: Receipt, machine: int, context: VerificationContext
 ) -> tuple[tuple[int, ...], bool]:
     """Return (attesting storage nodes other than `machine`, whether every attestation is valid)."""
