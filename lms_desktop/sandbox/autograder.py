@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from enum import StrEnum
 from functools import partial
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -137,34 +137,56 @@ def calibrate(
     Raises:
         ProgramFilesError: A query has no expected rows, and its model solution does not run.
     """
-    solution, cases, failures = suite.files(CaseKind.SOLUTION), list(suite.cases), []
-    seconds, is_large, allowed_s = 1, False, _MODEL_TIME_S
+    solution = suite.files(CaseKind.SOLUTION)
+    cases = list(suite.cases)
+    failures = []
+    seconds = 1
+    is_large = False
+    allowed_s = _MODEL_TIME_S
     for index, case in enumerate(suite.cases):
         if not (solution and case.is_scored):
             continue
         on_progress(_("Testing the model solution: {name}").format(name=case.name))
-        for needs_more in (False, True):
-            limits = run_limits(replace(suite, model_limits=ModelLimits(allowed_s, needs_more)))
-            if not needs_more:  # leaves a margin for students
-                limits = replace(limits, memory=_MODEL_MEMORY)
-            autograder = Autograder(sandbox, suite, limits=limits)
-            results = autograder.grade_case(case, solution)
-            statuses = {result.status for result in results}
-            if statuses.isdisjoint((CaseStatus.MEMORY, CaseStatus.OUTPUT_LIMIT)):
-                break
+        run = _run_model_solution(sandbox, suite, case, allowed_s)
+        statuses = {result.status for result in run.results}
         if case.kind is CaseKind.OUTPUT and is_query(case.script or suite.script) and not case.expected:
-            if results[0].message:
-                message = _("The model solution gives no expected rows. Correct it, or type the rows.")
-                raise ProgramFilesError(message, location=case.name, hint=results[0].message)
-            cases[index], statuses = replace(case, expected=results[0].output), {CaseStatus.PASSED}
+            cases[index] = _with_expected_rows(case, run.results[0])
+            statuses = {CaseStatus.PASSED}
         if statuses != {CaseStatus.PASSED}:
             failures.append(case.name)
         if CaseStatus.TIMEOUT in statuses:
             allowed_s = seconds  # do not wait so long for every case
         elif CaseStatus.PASSED in statuses:
-            needed = math.ceil(MODEL_TIME_FACTOR * autograder.peak_fuel / TEST_LIMITS.fuel)
-            seconds, is_large = min(max(seconds, needed), MAX_TIME_LIMIT_S), is_large or needs_more
+            needed = math.ceil(MODEL_TIME_FACTOR * run.peak_fuel / TEST_LIMITS.fuel)
+            seconds = min(max(seconds, needed), MAX_TIME_LIMIT_S)
+            is_large = is_large or run.is_large
     return replace(suite, cases=tuple(cases), model_limits=ModelLimits(seconds, is_large)), failures
+
+
+class _ModelRun(NamedTuple):
+    results: list[CaseResult]
+    peak_fuel: int
+    is_large: bool
+
+
+def _run_model_solution(sandbox: Sandbox, suite: CodeTestSuite, case: CodeTest, allowed_s: int) -> _ModelRun:
+    """Run one case with the ordinary limits, and again with the large ones if it needs them."""
+    for is_large in (False, True):
+        limits = run_limits(replace(suite, model_limits=ModelLimits(allowed_s, is_large)))
+        if not is_large:  # leaves a margin for students
+            limits = replace(limits, memory=_MODEL_MEMORY)
+        autograder = Autograder(sandbox, suite, limits=limits)
+        results = autograder.grade_case(case, suite.files(CaseKind.SOLUTION))
+        if not any(result.status in (CaseStatus.MEMORY, CaseStatus.OUTPUT_LIMIT) for result in results):
+            break
+    return _ModelRun(results, autograder.peak_fuel, is_large)
+
+
+def _with_expected_rows(case: CodeTest, model_result: CaseResult) -> CodeTest:
+    if model_result.message:
+        message = _("The model solution gives no expected rows. Correct it, or type the rows.")
+        raise ProgramFilesError(message, location=case.name, hint=model_result.message)
+    return replace(case, expected=model_result.output)
 
 
 def describe_model_failures(names: Sequence[str]) -> str:
@@ -182,7 +204,8 @@ class Autograder:
 
     def __init__(self, sandbox: Sandbox, suite: CodeTestSuite, *, limits: RunLimits | None = None) -> None:
         self.peak_fuel = 0
-        self._sandbox, self._suite = sandbox, suite
+        self._sandbox = sandbox
+        self._suite = suite
         self._limits = limits or run_limits(suite)
         self._discovered: dict[CodeTest, _Weights] = {}
         self._model_ties: dict[CodeTest, list[TieGroup] | None] = {}
@@ -255,9 +278,11 @@ class Autograder:
     def _run_script(
         self, case: CodeTest, submitted: ProgramFiles, path: str, mode: RunMode, limits: RunLimits
     ) -> RunResult:
-        script, provided = posixpath.basename(path), self._provided(case)
+        script = posixpath.basename(path)
+        provided = self._provided(case)
         folder = path.removesuffix(script)
-        files, package = layout.move_to_top(submitted, folder), posixpath.basename(folder[:-1])
+        files = layout.move_to_top(submitted, folder)
+        package = posixpath.basename(folder[:-1])
         imported = layout.imported_modules(submitted[path].decode(errors="replace"))
         if any(module.partition(".")[0] == package for module in imported) and f"{package}.py" not in files:
             files |= layout.move_to_top(submitted, folder.removesuffix(f"{package}/")) | files
@@ -294,7 +319,8 @@ class Autograder:
 
     def _depends_on_ties(self, result: CaseResult, run: RunResult, files: ProgramFiles, path: str) -> bool:
         """Return whether a query may have passed or failed only because of how ties were broken."""
-        case, comparison = result.case, self._suite.comparison
+        case = result.case
+        comparison = self._suite.comparison
         if result.status not in (CaseStatus.PASSED, CaseStatus.FAILED):
             return False
         model = self._find_model_ties(case)
@@ -327,8 +353,7 @@ class Autograder:
         if has_rows:
             tolerance = max(comparison.relative_tolerance, _SQL_TOLERANCE)
             comparison = replace(comparison, relative_tolerance=tolerance)
-        prompts = [event.text.strip() for event in run.events if event.kind == "prompt"]
-        expects_prompts = any(prompts) and all(prompt in case.expected for prompt in prompts)
+        expects_prompts = _expects_prompts(case, run)
         # Otherwise the prompt "Odd or even?" would contain either answer.
         outputs = {output, with_prompts} if expects_prompts or not comparison.contains else {output}
         matches = partial(comparison.matches, any_order=case.any_order)
@@ -354,7 +379,8 @@ class Autograder:
         return self._discovered[case]
 
     def _run_unit_tests(self, case: CodeTest, submitted: ProgramFiles) -> list[CaseResult]:
-        provided, discovered = self._provided(case), self._discover(case)
+        provided = self._provided(case)
+        discovered = self._discover(case)
         source = _source_with_helpers(case, provided)
         wanted = layout.referenced_paths(source)
         files = layout.arrange(submitted, wanted - provided.keys())
@@ -392,6 +418,12 @@ class Autograder:
             if not all(result.passed for result in marked):  # the tests may look for other names
                 return [replace(result, status=CaseStatus.UNSUPPORTED, message=message) for result in marked]
         return marked
+
+
+def _expects_prompts(case: CodeTest, run: RunResult) -> bool:
+    """Return whether the program showed prompts, and the expected output has them all."""
+    prompts = [event.text.strip() for event in run.events if event.kind == "prompt"]
+    return any(prompts) and all(prompt in case.expected for prompt in prompts)
 
 
 def _spellings(expected: str) -> list[str]:

@@ -4,7 +4,7 @@ import ast
 import json
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
@@ -32,12 +32,14 @@ _TEST_FRAMEWORK = re.compile(r"(?m)^[ \t]*(?:from|import) .*\b(unittest|pytest|d
 _EXAMPLE = re.compile(r"(?m)^[ \t\"']*>>> ")
 _WEIGHT = re.compile(r"(?m)^[ \t]*@(?:\w+\.)*(?:weight|partial_credit)\((?:\w+ *=)?(.*?)\)")
 _SQL_SETUP = re.compile(r"\bcreate\s+(virtual\s+)?table\b|\binsert\s")
+_CONVENTIONAL_TEST_NAME = re.compile(r"^test_|_test$")
 _ASSERT_LINE = re.compile(r"(?m)^assert\b.*")
 _ANSWER_SUFFIXES = (".out", ".ans")
 _LOAD_MODULE = "globals().update(vars(__import__({!r})))"
 _DOCTEST_HEADER = ">>> import contextlib\n>>> with contextlib.redirect_stdout(None):\n...     {}\n"
 _MAX_PARSED_CHARS = 1 << 20
 _MAX_REPEATED_CHARS = 50_000
+_PARSE_ERRORS = (SyntaxError, ValueError, LookupError, TypeError, AttributeError, RecursionError, MemoryError)
 
 
 @dataclass(slots=True)
@@ -63,11 +65,46 @@ def recognize_tests(files: Mapping[str, bytes], script: str = "main.py") -> Impo
     return _Importer(files, script).run()
 
 
+@dataclass(frozen=True, slots=True)
+class _ModuleSurvey:
+    """What the tests and the file names say about the modules that are not tests.
+
+    Attributes:
+        absent: The modules that the tests need, but that are not among the files.
+        used: The top-level modules that the tests import.
+        frameworks: The top-level files and folders that import a test framework.
+        models: The files that are named like a model solution, and that nothing imports.
+        solved: The names of the files in folders of solutions.
+        has_other_subject: The code under test is absent or is the script, so the rest may be helpers.
+    """
+
+    absent: Collection[str]
+    used: set[str]
+    frameworks: set[str]
+    models: list[str]
+    solved: set[str]
+    has_other_subject: bool
+
+    def belongs_to_tests(self, path: PurePosixPath) -> bool:
+        if path.name.startswith("test"):
+            return True
+        is_subject = not self.has_other_subject and self.used == {path.stem}
+        return bool(_TEST_NAME.search(str(path.parent))) and not is_subject
+
+    def is_probably_helper(self, name: str) -> bool:
+        top_level = PurePosixPath(name).parts[0]
+        if top_level in self.frameworks and ("/" in name or self.has_other_subject):
+            return True
+        is_named = _TEST_NAME.search(name) or "helper" in name or (self.absent and _HELPER_NAME.search(name))
+        return bool(is_named) and self.has_other_subject and top_level.removesuffix(".py") in self.used
+
+
 class _Importer:
     """Each step takes the files that it recognises out of `_texts`."""
 
     def __init__(self, files: Mapping[str, bytes], script: str) -> None:
-        self._files, self._script = files, script
+        self._files = files
+        self._script = script
         self._texts = {name: decode_text(files[name]) or "" for name in sorted(files, key=_natural_order)}
         self._references = {
             name: referenced_paths(text) for name, text in self._texts.items() if name.endswith(".py")
@@ -77,6 +114,7 @@ class _Importer:
 
     def run(self) -> ImportedTests:
         self._take_kattis_package()
+        self._skip_unsupported_tests()
         self._take_test_files()
         self._take_pairs()
         self._take_queries()
@@ -87,7 +125,8 @@ class _Importer:
         return self._result
 
     def _take(self, name: str, kind: CaseKind, note: str = "", /, **fields: object) -> None:
-        text, data = self._texts.pop(name), self._files[name]
+        text = self._texts.pop(name)
+        data = self._files[name]
         hidden = kind is CaseKind.SOLUTION or _is_hidden(name) or bool(_SOLUTION_NAME.search(name))
         case = CodeTest(kind, name, data=data, points=0, hidden=hidden)
         with suppress(UnicodeError):
@@ -137,32 +176,17 @@ class _Importer:
 
     def _is_test(self, name: str, text: str) -> bool:
         path = PurePosixPath(name)
-        is_named = bool(_TEST_NAME.search(path.stem) or re.search(r"(?i)^test|tests?$", path.stem))
         if path.suffix in (".txt", ".rst", ".md", ".doctest", ".test"):
-            imports = path.stem.lower() != "readme" and re.search(r">>> (from|import) ", text)
-            return bool(imports or (path.suffix == ".doctest" and _EXAMPLE.search(text)))
+            return _is_doctest_file(path, text)
         if path.suffix != ".py" or path.name in ("conftest.py", "__init__.py", "__main__.py", self._script):
             return False
-        if _SOLUTION_NAME.search(name) and not is_named:
+        if _SOLUTION_NAME.search(name) and not _is_named_like_test(path):
             return False
-        code = re.sub(r'(?s)""".*?"""', "", text)
-        has_tests = _TEST_FUNCTION.search(code) or "def load_tests" in code
-        is_conventional = re.search(r"^test_|_test$", path.stem)
         if self._is_imported(name):
-            return bool(has_tests and (is_conventional or (is_named and "TestCase" in code)))
-        # A model solution that checks only itself would pass for every student.
-        uses_others = imported_modules(text) or re.search(
-            r"subprocess|runpy|TestCase|importlib|exec\(|\.py['\"]", code
-        )
-        checks = re.search(r"\bassert|TestCase|doctest|raise |exit\(", code) or _EXAMPLE.search(text)
-        if is_named or (uses_others and _TEST_NAME.search(name)):
-            return bool(has_tests or "assert " in code or (uses_others and (checks or is_conventional)))
-        only_examples = _EXAMPLE.search(text) and "def " not in code
-        top_level = re.sub(r"(?m)^(def (?!main|check|run)|class ).*\n(([ \t)].*)?(\n|$))*", "", code)
-        has_asserts = re.search(r"(?m)^[ \t]*assert\b|testmod\((?!verbose)\w|testfile\(", top_level)
-        return bool(uses_others and (has_tests or has_asserts or only_examples))
+            return _is_imported_test(path, text)
+        return _is_standalone_test(name, text)
 
-    def _take_test_files(self) -> None:
+    def _skip_unsupported_tests(self) -> None:
         notebooks = "\n".join(text for name, text in self._texts.items() if name.endswith(".ipynb"))
         inlined = {PurePosixPath(path).stem for path in re.findall(r"%run +-i[ \\\"']+([\w./-]+)", notebooks)}
         for name, text in list(self._texts.items()):
@@ -177,13 +201,16 @@ class _Importer:
                 _TEST_FUNCTION.search(text) or self._is_imported(name)
             ):
                 self._skip(name, _("It only starts the tests, which is not needed here."))
+
+    def _take_test_files(self) -> None:
         tests = {name: text for name, text in self._texts.items() if self._is_test(name, text)}
         self._test_source = "\n".join(tests.values())
         is_weighted = _WEIGHT.search(self._test_source)
         for name, text in tests.items():
             if not name.endswith(".py") and re.search(rf"{re.escape(name)}['\"]", self._test_source):
                 continue  # another test runs it
-            notes, points = [], 100 * max(len(_TEST_FUNCTION.findall(text)), 1)
+            notes = []
+            points = 100 * max(len(_TEST_FUNCTION.findall(text)), 1)
             if is_weighted:
                 try:
                     points = max(round(100 * sum(map(float, _WEIGHT.findall(text)))), 0)
@@ -199,7 +226,8 @@ class _Importer:
         if re.search(r"\.(in|out|ans)['\"]", self._test_source):
             return  # the unit tests read them
         for name in list(self._texts):
-            stem, suffix = name.removesuffix(PurePosixPath(name).suffix), PurePosixPath(name).suffix
+            suffix = PurePosixPath(name).suffix
+            stem = name.removesuffix(suffix)
             twin = re.sub(r"expected([_-]?output)?|output", "input", name)
             twin = re.sub(r"(?<![a-z])out(?![a-z])", "in", twin)
             is_twin = twin != name and twin in self._texts and not (self._test_source or is_program(name))
@@ -212,34 +240,28 @@ class _Importer:
             if any(self._files.get(part) and not self._texts.get(part) for part in (name, source)):
                 self._skip(name, _("Input and expected output must be text."))
                 continue
-            stdin, expected = self._texts.pop(source, ""), self._texts.pop(name)
+            stdin = self._texts.pop(source, "")
+            expected = self._texts.pop(name)
             self._add(CodeTest(CaseKind.OUTPUT, stem, stdin, expected, hidden=_is_hidden(name)))
         for name in [name for name in self._texts if name.endswith(".in")]:
             reason = _("Its expected output is missing. Add {name}.out or {name}.ans.")
             self._skip(name, reason.format(name=name.removesuffix(".in")))
 
     def _take_queries(self) -> None:
-        cases = self._result.cases
-        scripts = {
-            name: re.sub(r"(?s)'[^']*'|\"[^\"]*\"|--[^\n]*|/\*.*?\*/", " ", text.lower())
-            for name, text in self._texts.items()
-            if is_query(name)
-        }
+        scripts = {name: _sql_keywords(text) for name, text in self._texts.items() if is_query(name)}
         has_database = any(data.startswith(b"SQLite format 3\0") for data in self._files.values())
-        setup = {name for name, code in scripts.items() if _SQL_SETUP.search(code)}
         queries = {
-            name: code
-            for name, code in scripts.items()
-            if re.search(r"(^|;)\s*(select|with)\b", code)
-            and (has_database or name not in setup)
-            and "create table" not in code
+            name: code for name, code in scripts.items() if _is_select(code, has_database=has_database)
         }
-        series = {re.sub(r"\d+", "", name) for name in queries}  # q2.sql is an answer if q1.sql is
-        for name in [name for name in scripts if name not in queries]:
-            is_answer = name not in setup or re.sub(r"\d+", "", name) in series
-            if is_answer and ".sql" in self._test_source:
+        series = {_without_digits(name) for name in queries}  # q2.sql is an answer if q1.sql is
+        has_sql_tests = ".sql" in self._test_source
+        for name, code in scripts.items():
+            if name in queries:
+                continue
+            is_answer = not _SQL_SETUP.search(code) or _without_digits(name) in series
+            if is_answer and has_sql_tests:
                 self._take(name, CaseKind.SOLUTION)
-            elif is_answer or (has_database and ".sql" not in self._test_source):
+            elif is_answer or (has_database and not has_sql_tests):
                 self._skip(
                     name,
                     _(
@@ -247,109 +269,104 @@ class _Importer:
                         "If it sets up the database, put it in the schema."
                     ),
                 )
-        for name, code in queries.items():
-            path = PurePosixPath(name)
+        for name in queries:
             self._take(name, CaseKind.SOLUTION)
-            if ".sql" in self._test_source:
-                continue
-            pairs = [
-                index for index, case in enumerate(cases) if case.kind is CaseKind.OUTPUT and not case.script
-            ]
-            own = [i for i in pairs if len(queries) == 1 or PurePosixPath(cases[i].name).name == path.stem]
-            own = [i for i in own if cases[i].name.startswith(f"{path.parent}/")] or own
-            if not own:
-                own = [len(cases)]
-                note = _("The model solution supplies the expected rows.")
-                self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix("")), hidden=_is_hidden(name)), note)
-            orders = (code[: match.start()] for match in re.finditer(r"order\s+by", code))
-            is_ordered = any(before.count("(") == before.count(")") for before in orders)
-            is_unique = sum(f"/{other}".endswith(f"/{path.name}") for other in queries) == 1
-            script = path.name if is_unique else "/".join(path.parts[-2:])
-            for index in own:
-                cases[index] = replace(cases[index], script=script, any_order=not is_ordered)
+            if not has_sql_tests:
+                self._attach_query(name, queries)
+
+    def _attach_query(self, name: str, queries: Mapping[str, str]) -> None:
+        """Make the cases with a query's expected rows run it, and add a case if there is none."""
+        cases = self._result.cases
+        path = PurePosixPath(name)
+        indexes = _find_cases_of_query(cases, path, is_only_query=len(queries) == 1)
+        if not indexes:
+            indexes = [len(cases)]
+            note = _("The model solution supplies the expected rows.")
+            self._add(CodeTest(CaseKind.OUTPUT, str(path.with_suffix("")), hidden=_is_hidden(name)), note)
+        is_unique = sum(f"/{other}".endswith(f"/{path.name}") for other in queries) == 1
+        script = path.name if is_unique else "/".join(path.parts[-2:])
+        any_order = not _orders_rows(queries[name])
+        for index in indexes:
+            cases[index] = replace(cases[index], script=script, any_order=any_order)
 
     def _take_embedded_tests(self) -> None:
         """Copy tests out of a model solution, so that students neither see it nor can delete them."""
         for name, text in list(self._texts.items()):
-            is_module = name.endswith(".py") and _EXAMPLE.search(text) and not self._is_imported(name)
-            is_module = is_module and not (_SOLUTION_NAME.search(name) and self._test_source)
-            if not (is_module or name.endswith(".ipynb")):
+            is_notebook = name.endswith(".ipynb")
+            if not (is_notebook or self._has_docstring_tests(name, text)):
                 continue
             try:
-                cases, manual = (
-                    ([*_docstring_tests(name, text)], []) if is_module else _notebook_tests(name, text)
-                )
-            except (
-                SyntaxError,
-                ValueError,
-                LookupError,
-                TypeError,
-                AttributeError,
-                RecursionError,
-                MemoryError,
-            ):
+                if is_notebook:
+                    cases, manual = _notebook_tests(name, text)
+                else:
+                    cases = list(_docstring_tests(name, text))
+                    manual = []
+            except _PARSE_ERRORS:
                 self._skip(name, _("It is damaged, so its tests cannot be read."))
                 continue
             for case in {case.name: case for case in cases}.values():
                 self._add(replace(case, hidden=case.hidden or _is_hidden(name)), _copied_from(name))
                 self._test_source += f"\n{case.text}"
-            if cases or not is_module:
-                note = _("These cells have no test that can run here, so grade them manually: {numbers}.")
-                self._take(
-                    name,
-                    CaseKind.SOLUTION,
-                    note.format(numbers=", ".join(map(str, manual))) if manual else "",
-                )
+            if cases or is_notebook:
+                self._take(name, CaseKind.SOLUTION, _describe_manual_cells(manual))
+
+    def _has_docstring_tests(self, name: str, text: str) -> bool:
+        if not name.endswith(".py") or not _EXAMPLE.search(text) or self._is_imported(name):
+            return False
+        return not (_SOLUTION_NAME.search(name) and self._test_source)
 
     def _take_modules(self) -> None:
         modules = {name: text for name, text in self._texts.items() if name.endswith(".py")}
+        survey = self._survey_modules(modules)
+        for name, text in modules.items():
+            self._take_module(name, text, survey)
+
+    def _survey_modules(self, modules: Mapping[str, str]) -> _ModuleSurvey:
         absent = absent_modules(self._test_source, self._files)
-        frameworks = {name.partition("/")[0] for name in modules if _TEST_FRAMEWORK.search(modules[name])}
-        used = {module.partition(".")[0] for module in imported_modules(self._test_source)}
-        has_other_subject = absent or self._script in modules
-        models = [name for name in modules if _SOLUTION_NAME.search(name) and not self._is_imported(name)]
         solved = {
             PurePosixPath(name).name for name in modules if _SOLUTION_NAME.search(name.rpartition("/")[0])
         }
-        for name, text in modules.items():
-            path = PurePosixPath(name)
-            if path.name in solved - {"__init__.py"}:
-                if _SOLUTION_NAME.search(str(path.parent)):
-                    self._take(name, CaseKind.SOLUTION)
-                else:
-                    self._skip(name, _("Another version of this file is the model solution."))
-            elif name in models[:1] and len(absent) == 1:
-                self._take(name, CaseKind.SOLUTION, _copied_from(name), name=min(absent))
-            elif path.name == self._script or name in models:
+        return _ModuleSurvey(
+            absent=absent,
+            used={module.partition(".")[0] for module in imported_modules(self._test_source)},
+            frameworks={name.partition("/")[0] for name in modules if _TEST_FRAMEWORK.search(modules[name])},
+            models=[name for name in modules if _SOLUTION_NAME.search(name) and not self._is_imported(name)],
+            solved=solved - {"__init__.py"},
+            has_other_subject=bool(absent) or self._script in modules,
+        )
+
+    def _take_module(self, name: str, text: str, survey: _ModuleSurvey) -> None:
+        path = PurePosixPath(name)
+        if path.name in survey.solved:
+            if _SOLUTION_NAME.search(str(path.parent)):
                 self._take(name, CaseKind.SOLUTION)
-            elif path.name == "conftest.py" or (path.name == "__init__.py" and not text.strip()):
-                self._take(name, CaseKind.SUPPORT)
-            elif path.name.startswith("test") or (
-                _TEST_NAME.search(str(path.parent)) and (has_other_subject or used != {path.stem})
-            ):
-                note = "" if self._is_imported(name) else _("No tests were found in it.")
-                self._take(name, CaseKind.SUPPORT, note)
             else:
-                self._result.ambiguous.add(name)
-                is_tool = path.parts[0] in frameworks and ("/" in name or has_other_subject)
-                is_named = (
-                    _TEST_NAME.search(name) or "helper" in name or (absent and _HELPER_NAME.search(name))
-                )
-                if is_tool or (has_other_subject and is_named and path.parts[0].removesuffix(".py") in used):
-                    self._take(name, CaseKind.SUPPORT)
-                else:  # never publish it by mistake
-                    note = _("If it is a helper, clear “Students write this file themselves”.")
-                    self._take(name, CaseKind.SOLUTION, note)
+                self._skip(name, _("Another version of this file is the model solution."))
+        elif name in survey.models[:1] and len(survey.absent) == 1:
+            self._take(name, CaseKind.SOLUTION, _copied_from(name), name=min(survey.absent))
+        elif path.name == self._script or name in survey.models:
+            self._take(name, CaseKind.SOLUTION)
+        elif path.name == "conftest.py" or (path.name == "__init__.py" and not text.strip()):
+            self._take(name, CaseKind.SUPPORT)
+        elif survey.belongs_to_tests(path):
+            note = "" if self._is_imported(name) else _("No tests were found in it.")
+            self._take(name, CaseKind.SUPPORT, note)
+        else:
+            self._result.ambiguous.add(name)
+            if survey.is_probably_helper(name):
+                self._take(name, CaseKind.SUPPORT)
+            else:  # never publish it by mistake
+                note = _("If it is a helper, clear “Students write this file themselves”.")
+                self._take(name, CaseKind.SOLUTION, note)
 
     def _take_data(self) -> None:
         visible = "\n".join(case.source for case in self._result.cases if not case.hidden)
         model = "\n".join(case.source for case in self._result.cases if case.kind is CaseKind.SOLUTION)
         for name, text in list(self._texts.items()):
-            is_used = PurePosixPath(name).name in self._test_source
-            is_needed = PurePosixPath(name).name in visible
-            has_answers = (
-                _ANSWERS_NAME.search(PurePosixPath(name).name) and PurePosixPath(name).name not in model
-            )
+            file_name = PurePosixPath(name).name
+            is_used = file_name in self._test_source
+            is_needed = file_name in visible
+            has_answers = _ANSWERS_NAME.search(file_name) and file_name not in model
             if not is_used and re.search(r"\.(sh|bat|java|c|cpp|js)$", name):
                 self._skip(name, _("Only Python and SQL run here."))
             elif not is_needed and (has_answers or name.endswith(".zip") or _SOLUTION_NAME.search(name)):
@@ -368,6 +385,98 @@ class _Importer:
             if any(find_script(secrets, path) for path in paths):
                 cases[index] = replace(case, hidden=True)
                 self._result.notes[case.name] = _("It is hidden, because it uses a hidden file.")
+
+
+# --- Test files ---
+
+
+def _is_doctest_file(path: PurePosixPath, text: str) -> bool:
+    imports = path.stem.lower() != "readme" and re.search(r">>> (from|import) ", text)
+    return bool(imports or (path.suffix == ".doctest" and _EXAMPLE.search(text)))
+
+
+def _is_named_like_test(path: PurePosixPath) -> bool:
+    return bool(_TEST_NAME.search(path.stem) or re.search(r"(?i)^test|tests?$", path.stem))
+
+
+def _without_docstrings(text: str) -> str:
+    return re.sub(r'(?s)""".*?"""', "", text)
+
+
+def _defines_tests(code: str) -> bool:
+    return bool(_TEST_FUNCTION.search(code)) or "def load_tests" in code
+
+
+def _is_imported_test(path: PurePosixPath, text: str) -> bool:
+    """Return whether a module that another file imports has tests of its own."""
+    code = _without_docstrings(text)
+    if not _defines_tests(code):
+        return False
+    is_conventional = bool(_CONVENTIONAL_TEST_NAME.search(path.stem))
+    return is_conventional or (_is_named_like_test(path) and "TestCase" in code)
+
+
+def _is_standalone_test(name: str, text: str) -> bool:
+    """Return whether a module that no other file imports is a test."""
+    path = PurePosixPath(name)
+    code = _without_docstrings(text)
+    # A model solution that checks only itself would pass for every student.
+    uses_others = imported_modules(text) or re.search(
+        r"subprocess|runpy|TestCase|importlib|exec\(|\.py['\"]", code
+    )
+    if _is_named_like_test(path) or (uses_others and _TEST_NAME.search(name)):
+        if _defines_tests(code) or "assert " in code:
+            return True
+        checks = re.search(r"\bassert|TestCase|doctest|raise |exit\(", code) or _EXAMPLE.search(text)
+        return bool(uses_others and (checks or _CONVENTIONAL_TEST_NAME.search(path.stem)))
+    only_examples = _EXAMPLE.search(text) and "def " not in code
+    return bool(uses_others and (_defines_tests(code) or _has_top_level_checks(code) or only_examples))
+
+
+def _has_top_level_checks(code: str) -> bool:
+    top_level = re.sub(r"(?m)^(def (?!main|check|run)|class ).*\n(([ \t)].*)?(\n|$))*", "", code)
+    return bool(re.search(r"(?m)^[ \t]*assert\b|testmod\((?!verbose)\w|testfile\(", top_level))
+
+
+# --- SQL ---
+
+
+def _sql_keywords(text: str) -> str:
+    """Return a script in lower case, without its quoted text and comments."""
+    return re.sub(r"(?s)'[^']*'|\"[^\"]*\"|--[^\n]*|/\*.*?\*/", " ", text.lower())
+
+
+def _is_select(code: str, *, has_database: bool) -> bool:
+    """Return whether a script queries the database, as opposed to setting it up."""
+    if not re.search(r"(^|;)\s*(select|with)\b", code) or "create table" in code:
+        return False
+    return has_database or not _SQL_SETUP.search(code)
+
+
+def _orders_rows(code: str) -> bool:
+    """Return whether a query has an ORDER BY outside all parentheses."""
+    prefixes = (code[: match.start()] for match in re.finditer(r"order\s+by", code))
+    return any(prefix.count("(") == prefix.count(")") for prefix in prefixes)
+
+
+def _find_cases_of_query(cases: Sequence[CodeTest], path: PurePosixPath, *, is_only_query: bool) -> list[int]:
+    """Return the indexes of the cases with a query's expected rows. Those in its folder take precedence."""
+    matching = [
+        index
+        for index, case in enumerate(cases)
+        if case.kind is CaseKind.OUTPUT
+        and not case.script
+        and (is_only_query or PurePosixPath(case.name).name == path.stem)
+    ]
+    in_folder = [index for index in matching if cases[index].name.startswith(f"{path.parent}/")]
+    return in_folder or matching
+
+
+def _without_digits(name: str) -> str:
+    return re.sub(r"\d+", "", name)
+
+
+# --- Tests in docstrings and notebooks ---
 
 
 def _docstring_tests(name: str, text: str) -> Iterator[CodeTest]:
@@ -389,7 +498,9 @@ def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
 
     Each test starts with the sandbox's `run_notebook`, which runs the student's cells that come before it.
     """
-    module, cases, manual = PurePosixPath(name).stem, [], []
+    module = PurePosixPath(name).stem
+    cases = []
+    manual = []
     keys: Counter[str] = Counter()
     hidden_cells: dict[str, str] = {}  # those whose definitions the students' copies lack
     for number, cell in enumerate(json.loads(text)["cells"], 1):
@@ -400,32 +511,43 @@ def _notebook_tests(name: str, text: str) -> tuple[list[CodeTest], list[int]]:
         keys[key] += 1
         if not (grading.get("grade", asserts) or grading.get("task")):
             continue
-        is_empty = not re.sub(r'(?s)""".*?"""|#[^\n]*', "", code).strip()
-        if is_empty or grading.get("solution") or re.search(r"#.*\bAUTOTEST\b", code):
+        if not _has_code(code) or grading.get("solution") or re.search(r"#.*\bAUTOTEST\b", code):
             manual.append(number)
             continue
-        is_hidden, stop = "BEGIN HIDDEN TESTS" in code, "before"
+        is_hidden = "BEGIN HIDDEN TESTS" in code
         has_setup = re.search(r"(?m)^(?!assert\b|assert\w*\(|print\()[\w(\[%]", code)
+        stop = "before"
         if not grading and has_setup:
-            code, stop = _only_asserts(code), "after"  # the rest of the cell may be the answer
-        arguments = [repr(module), *([f"{stop}={key!r}"] if key else [])]
-        if key and keys[key] > 1:
-            arguments.append(f"occurrence={keys[key]}")
-        if is_hidden and hidden_cells:
-            arguments.append(f"replace={hidden_cells!r}")
+            code = _only_asserts(code)  # the rest of the cell may be the answer
+            stop = "after"
+        call = _run_notebook_call(module, stop, key, keys[key], hidden_cells if is_hidden else {})
         if is_hidden and has_setup and key and len(repr(hidden_cells) + code) < _MAX_REPEATED_CHARS:
             hidden_cells[key] = code
-        source = f"run_notebook({', '.join(arguments)})\n\n{code}\n"
         points = max(round(100 * float(grading.get("points", 1))), 0)
         if code:
+            test_name = f"test_{module}_cell{number}.py"
             cases.append(
-                CodeTest(
-                    CaseKind.UNIT, f"test_{module}_cell{number}.py", source, points=points, hidden=is_hidden
-                )
+                CodeTest(CaseKind.UNIT, test_name, f"{call}\n\n{code}\n", points=points, hidden=is_hidden)
             )
         else:
             manual.append(number)
     return cases, manual
+
+
+def _has_code(source: str) -> bool:
+    return bool(re.sub(r'(?s)""".*?"""|#[^\n]*', "", source).strip())
+
+
+def _run_notebook_call(module: str, stop: str, key: str, occurrence: int, replaced: dict[str, str]) -> str:
+    """Return the call that runs a notebook and stops "before" or "after" the cell that has `key`."""
+    arguments = [repr(module)]
+    if key:
+        arguments.append(f"{stop}={key!r}")
+    if key and occurrence > 1:
+        arguments.append(f"occurrence={occurrence}")
+    if replaced:
+        arguments.append(f"replace={replaced!r}")
+    return f"run_notebook({', '.join(arguments)})"
 
 
 def _only_asserts(code: str) -> str:
@@ -438,6 +560,14 @@ def _only_asserts(code: str) -> str:
         if statements[-len(asserts) :] == asserts and not re.search(r"\b(assert|raise\b)", "\n".join(setup)):
             return "\n".join(asserts)
     return ""
+
+
+# --- Notes and names ---
+
+
+def _describe_manual_cells(numbers: Sequence[int]) -> str:
+    note = _("These cells have no test that can run here, so grade them manually: {numbers}.")
+    return note.format(numbers=", ".join(map(str, numbers))) if numbers else ""
 
 
 def _copied_from(name: str) -> str:

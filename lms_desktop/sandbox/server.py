@@ -37,6 +37,12 @@ class _RunStoppedError(Exception):
     """Raised in a host call to trap the guest, which cannot catch it."""
 
 
+def _classify_difference(expected: str, actual: str) -> str:
+    if Comparison().matches(expected, actual):
+        return "digits"
+    return "order" if sort_printed_sets(expected) == sort_printed_sets(actual) else ""
+
+
 class _GuestRun:
     """Collects the events of one run, within its limits.
 
@@ -78,9 +84,7 @@ class _GuestRun:
         match kind:
             case "difference":
                 expected, actual = msgspec.json.decode(text, type=tuple[str, str])
-                if Comparison().matches(expected, actual):
-                    return "digits"
-                return "order" if sort_printed_sets(expected) == sort_printed_sets(actual) else ""
+                return _classify_difference(expected, actual)
             case "read" if is_interactive:
                 self.events.put(RunEvent(kind, ""))
                 return self.lines.get()
@@ -112,8 +116,11 @@ class _ChildRun(_GuestRun):
         limits = replace(parent.request.limits, fuel=parent.store.get_fuel())
         super().__init__(replace(parent.request, mode="child", limits=limits))
         self.arguments |= {"child": replace(spawn, stdin=""), "seed": parent.children}
-        self.stdout, self.stderr, self.status = bytearray(), bytearray(), 1
-        self._parent, self._merge_stderr = parent, spawn.merge_stderr
+        self.stdout = bytearray()
+        self.stderr = bytearray()
+        self.status = 1
+        self._parent = parent
+        self._merge_stderr = spawn.merge_stderr
 
     def stream(self, kind: str) -> Callable[[bytes], int | None]:
         output = self.stderr if kind == "stderr" and not self._merge_stderr else self.stdout
