@@ -167,20 +167,7 @@ class _CartridgeReader:
         folders = {
             normalize("NFC", f"web_resources/{folder.get('path')}/"): folder for folder in meta.iter("folder")
         }
-        listed = [(name, EMPTY) for name in self._folded.values() if name.startswith("web_resources/")]
-        for resource in self._resources.values():
-            if resource.find("variant") is None:
-                listed += [
-                    (name, resource)
-                    for name in self._members(resource)
-                    if resource.get("type") == "webcontent"
-                    or not (
-                        name.endswith((".xml", ".qti"))
-                        or name.startswith("course_settings/")
-                        or _is_scorm(resource)
-                    )
-                ]
-        for member, resource in listed:
+        for member, resource in self._list_files():
             own = settings.get(resource.get("identifier"), EMPTY)
             levels = [own, *(folder for path, folder in folders.items() if member.startswith(path))]
             earlier = self._files.get(member, SourceFile("", ""))
@@ -191,6 +178,15 @@ class _CartridgeReader:
             )
             is_hidden = is_locked or earlier.is_hidden or any(is_set(level, "hidden") for level in levels)
             self._files[member] = SourceFile(basename(member), member, dirname(member), is_hidden, is_locked)
+
+    def _list_files(self) -> list[tuple[str, Element]]:
+        """Return the uploaded files, then each resource's files with that resource."""
+        listed = [(name, EMPTY) for name in self._folded.values() if name.startswith("web_resources/")]
+        for resource in self._resources.values():
+            if resource.find("variant") is None:
+                members = self._members(resource)
+                listed += [(name, resource) for name in members if _is_content_file(name, resource)]
+        return listed
 
     def _resolve(self, document: str, url: str) -> SourceFile | str | None:
         if match := re.fullmatch(r"\$(?:WIKI|CANVAS_\w+)_REFERENCE\$/(.*)", url_path(url)):
@@ -220,7 +216,8 @@ class _CartridgeReader:
                     case "ContextModuleSubHeader":
                         pass
                     case "ExternalUrl" if child_text(item, "url"):
-                        entry.kind, entry.link = Kind.LINK, child_text(item, "url")
+                        entry.kind = Kind.LINK
+                        entry.link = child_text(item, "url")
                     case "ContextExternalTool":
                         entry.skip_unsupported("LTI")
                     case _:
@@ -303,13 +300,15 @@ class _CartridgeReader:
             entry.skip(_("It is missing from the export."))
             return
         self._aliases[entry.key] = key
-        entry.key, self._placed[key] = key, entry
+        entry.key = key
+        self._placed[key] = entry
         with reporting_errors(entry.skip):
             self._read_resource(entry, self._resources[key])
         entry.title = entry.title or basename(self._resources[key].get("href", key))
 
-    def _read_resource(self, entry: SourceItem, resource: Element) -> None:
-        kind, members = resource.get("type", ""), self._members(resource)
+    def _read_resource(self, entry: SourceItem, resource: Element) -> None:  # noqa: C901 - a case per type
+        kind = resource.get("type", "")
+        members = self._members(resource)
         for key in resource.xpath("dependency/@identifierref"):
             members += self._members(self._resources.get(key, EMPTY))
         named = {basename(name): name for name in members}
@@ -320,34 +319,35 @@ class _CartridgeReader:
         elif kind.startswith("assignment_xml"):
             self._read_assignment(entry, members[0])
         elif "assignment_settings.xml" in named:
-            settings = self._read_document(entry, Kind.ASSIGNMENT, named["assignment_settings.xml"])
-            pages = (
-                members
-                if self._manifest is not EMPTY
-                else [name for name in self._files if dirname(name) == entry.key]
-            )
-            for name in filter(lambda name: name.endswith(".html"), pages):
-                with reporting_errors(entry.notes.append):
-                    self._read_html(entry, name)
-            canvas.read_assignment(entry, settings, self._rubrics)
+            self._read_canvas_assignment(entry, members, named["assignment_settings.xml"])
         elif kind.startswith("imsqti") or "assessment_meta.xml" in named:
             self._read_quiz(entry, members, named.get("assessment_meta.xml"))
         elif kind.startswith("imsdt"):
             self._read_topic(entry, members)
         elif kind.startswith("imswl"):
-            entry.link = (
-                child(self._read_document(entry, Kind.LINK, members[0]), "url").get("href", "").strip()
-            )
+            document = self._read_document(entry, Kind.LINK, members[0])
+            entry.link = child(document, "url").get("href", "").strip()
         elif kind.startswith("imsbasiclti"):
             self._read_document(entry, Kind.OTHER, members[0])
             entry.skip_unsupported("LTI")
         elif re.match("https?://", resource.get("href", "")):
-            entry.kind, entry.link = Kind.LINK, resource.get("href")
+            entry.kind = Kind.LINK
+            entry.link = resource.get("href")
             self._consumed.add(members[0])
         elif kind.startswith(("webcontent", "associatedcontent")):
             self._read_web_content(entry, self._members(resource))
         else:
             entry.skip_unsupported(kind)
+
+    def _read_canvas_assignment(self, entry: SourceItem, members: list[str], settings_file: str) -> None:
+        settings = self._read_document(entry, Kind.ASSIGNMENT, settings_file)
+        if self._manifest is EMPTY:
+            members = [name for name in self._files if dirname(name) == entry.key]
+        for name in members:
+            if name.endswith(".html"):
+                with reporting_errors(entry.notes.append):
+                    self._read_html(entry, name)
+        canvas.read_assignment(entry, settings, self._rubrics)
 
     def _read_document(self, entry: SourceItem, kind: Kind, name: str) -> Element:
         """Parse a resource's XML file, and take its title, text and attachments."""
@@ -394,7 +394,8 @@ class _CartridgeReader:
             entry.kind = Kind.PAGE
             self._read_html(entry, members[0])
         else:
-            entry.kind, entry.files = Kind.FILE, files
+            entry.kind = Kind.FILE
+            entry.files = files
         if any(file.is_hidden for file in (files[0], *entry.files)):
             entry.hide()
 
@@ -465,6 +466,13 @@ def _key(element: Element) -> str:
 def _is_for_staff(element: Element) -> bool:
     roles = [role.strip().lower() for role in element.xpath("metadata//intendedEndUserRole/value/text()")]
     return (bool(roles) and "learner" not in roles) or element.get("intendeduse") == "lessonplan"
+
+
+def _is_content_file(name: str, resource: Element) -> bool:
+    """Return False for a resource's settings and questions, and for the parts of a SCORM package."""
+    if resource.get("type") == "webcontent":
+        return True
+    return not (name.endswith((".xml", ".qti")) or name.startswith("course_settings/") or _is_scorm(resource))
 
 
 def _is_scorm(resource: Element) -> bool:

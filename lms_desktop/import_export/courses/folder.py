@@ -1,6 +1,7 @@
 """Reads a folder of files. Its subfolders become sections, and theirs become subheadings."""
 
 import re
+from collections.abc import Iterator, Mapping
 from functools import partial
 from posixpath import basename, dirname
 from typing import Final
@@ -31,6 +32,17 @@ _SEARCHED_BYTES: Final = 4 << 20
 
 def read_folder(package: Package) -> SourceCourse:
     course = SourceCourse(package.title, "folder")
+    entries = _read_entries(package, course)
+    _remove_dependent_files(entries, course)
+    course.entries += _with_headings(entries)
+    for entry in course.entries:
+        if _PRIVATE_NAME.search(re.sub("(?<=[a-z])(?=[A-Z])", " ", entry.key)):
+            entry.keep_as_draft(_("Draft: its name suggests that it is not for students."))
+    return course
+
+
+def _read_entries(package: Package, course: SourceCourse) -> dict[str, SourceItem]:
+    """Return an entry for each file, by path. Files of questions go to the course's bank instead."""
     subtitles = list(filter(is_subtitle, package.paths))
     entries: dict[str, SourceItem] = {}
     manifests = [name for name in package.paths if name.endswith(("/imsmanifest.xml", "/moodle_backup.xml"))]
@@ -51,7 +63,11 @@ def read_folder(package: Package) -> SourceCourse:
                 del entries[name]
             else:
                 _read_file(package, entry, subtitles)
-    # Subtitles and embedded images are not items of their own.
+    return entries
+
+
+def _remove_dependent_files(entries: dict[str, SourceItem], course: SourceCourse) -> None:
+    """Remove subtitles and embedded images, which are not items of their own."""
     for entry in list(entries.values()):
         for file in entry.files[1:]:
             entries.pop(file.member, None)
@@ -60,18 +76,18 @@ def read_folder(package: Package) -> SourceCourse:
                 if isinstance(image, SourceFile) and image.member in entries:
                     del entries[image.member]
                     course.files.append(image)
+
+
+def _with_headings(entries: Mapping[str, SourceItem]) -> Iterator[SourceItem]:
+    """Yield the entries, with a section or a subheading before the first one in each folder."""
     headings: set[str] = set()
     for name, entry in entries.items():
         section, _slash, subfolder = dirname(name).partition("/")
         for key, kind, title in ((section, Kind.SECTION, section), (dirname(name), Kind.LABEL, subfolder)):
             if title and key not in headings and not entry.is_skipped:
                 headings.add(key)
-                course.entries.append(SourceItem(key, kind, title.replace("/", " / ")))
-        course.entries.append(entry)
-    for entry in course.entries:
-        if _PRIVATE_NAME.search(re.sub("(?<=[a-z])(?=[A-Z])", " ", entry.key)):
-            entry.keep_as_draft(_("Draft: its name suggests that it is not for students."))
-    return course
+                yield SourceItem(key, kind, title.replace("/", " / "))
+        yield entry
 
 
 def _natural_order(name: str) -> list[list[str]]:
@@ -106,7 +122,8 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
         case "url" | "webloc" if link := re.search(
             rb"(?:\bURL=|<string>)(http[^\r\n<]+)", package.read(name, 4_000)
         ):
-            entry.kind, entry.link = Kind.LINK, link[1].decode().replace("&amp;", "&")
+            entry.kind = Kind.LINK
+            entry.link = link[1].decode().replace("&amp;", "&")
         case "md" | "markdown":
             entry.kind = Kind.PAGE
             entry.html.append((markdown_to_html(read_text(package, name)), partial(_resolve, package, name)))

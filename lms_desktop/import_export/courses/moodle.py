@@ -265,34 +265,42 @@ class _MoodleReader:
             case "page":
                 self._add_text(entry, activity, "content", f"{prefix}/content/0")
             case "url":
-                entry.link = child_text(activity, "externalurl")
-                if entry.link.startswith(("$@", "mailto:")):
-                    link = f'<a href="{escape(entry.link)}">{escape(entry.title)}</a>'
-                    entry.kind, entry.link = Kind.PAGE, ""
-                    entry.html.append((link, partial(self._resolve, "")))
+                self._read_url(entry, activity)
             case "folder" | "resource" | "imscp":
-                self._attach(entry, f"{prefix}/content")
-                if not entry.files:
-                    entry.skip(_("It has no files in the export."))
-                elif activity.tag == "resource" and file_type(entry.files[0].name) is not FileType.HTML:
-                    main, *others = entry.files  # Moodle shows only the main file, so the rest become drafts.
-                    entry.files = [main, *(file for file in others if is_subtitle(file.name))]
-                elif activity.tag != "folder":
-                    self._read_website(entry)
+                self._read_file_activity(entry, activity, prefix)
             case "lesson":
                 self._read_lesson(entry, activity, prefix)
             case "forum" | "hsuforum" | "wiki" | "choice" | "glossary":
-                options = "".join(
-                    f"<li>{option.text or ''}</li>" for option in activity.iterfind("options/*/text")
-                )
-                if options:
-                    entry.html.append((f"<ul>{options}</ul>", partial(self._resolve, "")))
-                for term in activity.iterfind("entries/entry[teacherentry='1'][approved='1']"):
-                    self._add_text(entry, term, "definition", "", child_text(term, "concept"))
-                entry.notes.append(_("Its prompt becomes a page. Students cannot post to it."))
-                entry.note_dropped(
-                    {_("grading"): is_set(activity, "assessed") or is_set(activity, "grade_forum")}
-                )
+                self._read_prompt(entry, activity)
+
+    def _read_url(self, entry: SourceItem, activity: Element) -> None:
+        url = child_text(activity, "externalurl")
+        if url.startswith(("$@", "mailto:")):
+            link = f'<a href="{escape(url)}">{escape(entry.title)}</a>'
+            entry.kind = Kind.PAGE
+            entry.html.append((link, partial(self._resolve, "")))
+        else:
+            entry.link = url
+
+    def _read_file_activity(self, entry: SourceItem, activity: Element, prefix: str) -> None:
+        self._attach(entry, f"{prefix}/content")
+        if not entry.files:
+            entry.skip(_("It has no files in the export."))
+        elif activity.tag == "resource" and file_type(entry.files[0].name) is not FileType.HTML:
+            main, *others = entry.files  # Moodle shows only the main file, so the rest become drafts.
+            entry.files = [main, *(file for file in others if is_subtitle(file.name))]
+        elif activity.tag != "folder":
+            self._read_website(entry)
+
+    def _read_prompt(self, entry: SourceItem, activity: Element) -> None:
+        """Keep what the teacher wrote in an activity to which students post."""
+        options = "".join(f"<li>{option.text or ''}</li>" for option in activity.iterfind("options/*/text"))
+        if options:
+            entry.html.append((f"<ul>{options}</ul>", partial(self._resolve, "")))
+        for term in activity.iterfind("entries/entry[teacherentry='1'][approved='1']"):
+            self._add_text(entry, term, "definition", "", child_text(term, "concept"))
+        entry.notes.append(_("Its prompt becomes a page. Students cannot post to it."))
+        entry.note_dropped({_("grading"): is_set(activity, "assessed") or is_set(activity, "grade_forum")})
 
     def _read_website(self, entry: SourceItem) -> None:
         """Make a page of a resource that is one static HTML file with its images."""
@@ -301,7 +309,8 @@ class _MoodleReader:
             return
         main = entry.files[0]
         if pages == [main] and "<script" not in (html := read_text(self._package, main.member)).lower():
-            entry.kind, entry.files = Kind.PAGE, []
+            entry.kind = Kind.PAGE
+            entry.files = []
             entry.html.append((html, partial(self._resolve, main.area, folder=main.name.rpartition("/")[0])))
             del self._areas[main.area][main.name]
         else:
@@ -310,7 +319,8 @@ class _MoodleReader:
     def _book_chapters(self, book: SourceItem, activity: Element, prefix: str) -> list[SourceItem]:
         book.kind = Kind.LABEL
         book.notes.append(_("The book becomes a subheading, with a page for each chapter."))
-        pages, parent = [], book
+        pages = []
+        parent = book
         for chapter in sorted(
             activity.iterfind("chapters/chapter"), key=lambda chapter: integer(chapter, "pagenum")
         ):
@@ -330,7 +340,8 @@ class _MoodleReader:
         if any(is_set(lesson, tag) for tag in ("usepassword", "available", "deadline", "dependency")):
             entry.restrict()
         self._attach(entry, f"{prefix}/mediafile")
-        pages, key = list(lesson.iterfind("pages/page")), "0"
+        pages = list(lesson.iterfind("pages/page"))
+        key = "0"
         while pages:  # a linked list
             page = next((page for page in pages if child_text(page, "prevpageid") == key), pages[0])
             pages.remove(page)

@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Iterable
 from itertools import groupby
 from math import ceil
 from typing import Final
@@ -39,8 +40,11 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 # From lib/grade/constants.php and mod/quiz/lib.php.
-_MEAN, _WEIGHTED_MEAN, _BY_POINTS = 0, 10, (11, 13)
-_HIGHEST_ATTEMPT, _LAST_ATTEMPT = 1, 4
+_MEAN: Final = 0
+_WEIGHTED_MEAN: Final = 10
+_BY_POINTS: Final = (11, 13)
+_HIGHEST_ATTEMPT: Final = 1
+_LAST_ATTEMPT: Final = 4
 _REVIEW_WHILE_OPEN: Final = 0x1100
 _REVIEW_AFTER_CLOSE: Final = 0x10
 
@@ -107,7 +111,8 @@ def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> Non
         replace(group, count=group.count and len(list(run)))
         for group, run in groupby(map(questions.group, slots))
     ]
-    points, method = hundredths(quiz, "grade"), integer(quiz, "grademethod", _HIGHEST_ATTEMPT)
+    points = hundredths(quiz, "grade")
+    method = integer(quiz, "grademethod", _HIGHEST_ATTEMPT)
     review = _REVIEW_WHILE_OPEN | (_REVIEW_AFTER_CLOSE if points else 0)
     settings = QuizSettings(
         practice=not points,
@@ -158,7 +163,8 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
     has_files = is_set(option("file", "enabled"), "value") or legacy_type.startswith("upload")
     types = re.findall(r"[^\s,;*]+", child_text(option("file", "filetypeslist"), "value"))
     has_suffixes = not has_text and all(name.startswith(".") for name in types)  # not groups such as "image"
-    points, steps = hundredths(assign, "grade"), 0
+    points = hundredths(assign, "grade")
+    steps = 0
     if points < 0:  # the ID of a scale
         steps = len(child_text(scales, f"scale[@id='{-points // 100}']/scale").split(","))
         points = 100 * steps
@@ -170,15 +176,7 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
         suffixes=[name[1:] for name in types if has_suffixes],
         max_bytes=integer(option("file", "maxsubmissionsizebytes"), "value"),
     )
-    opens = integer(assign, "allowsubmissionsfromdate") or integer(assign, "timeavailable")
-    closes = integer(assign, "timedue" if is_set(assign, "preventlate") else "cutoffdate")
-    entry.set_dates(opens * 1000, closes * 1000)
-    if (
-        (opens and (child_text(assign, "activity") or not is_set(assign, "alwaysshowdescription")))
-        or is_set(assign, "timelimit")
-        or is_set(assign, "submissionattachments")
-    ):
-        entry.restrict()
+    _read_availability(entry, assign)
     if assign.tag == "journal":
         entry.notes.append(_("The journal becomes an assignment with a typed answer."))
     entry.note_dropped(
@@ -191,6 +189,18 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
             _("submission type"): not (has_text or has_files),
         }
     )
+
+
+def _read_availability(entry: SourceItem, assign: Element) -> None:
+    opens = integer(assign, "allowsubmissionsfromdate") or integer(assign, "timeavailable")
+    closes = integer(assign, "timedue" if is_set(assign, "preventlate") else "cutoffdate")
+    entry.set_dates(opens * 1000, closes * 1000)
+    if (
+        (opens and (child_text(assign, "activity") or not is_set(assign, "alwaysshowdescription")))
+        or is_set(assign, "timelimit")
+        or is_set(assign, "submissionattachments")
+    ):
+        entry.restrict()
 
 
 def read_rubric(entry: SourceItem, grading: Element) -> None:
@@ -216,7 +226,8 @@ def read_grade_item(entry: SourceItem, item: Element, gradebook: Element) -> Non
     """Put an entry in its top-level grade category."""
     category = child(gradebook, f"grade_categories/*[@id='{integer(item, 'categoryid')}']")
     entry.category = child_text(category, "path", category.get("id", "")).strip("/").split("/")[:2][-1]
-    aggregation, coefficient = integer(category, "aggregation"), hundredths(item, "aggregationcoef")
+    aggregation = integer(category, "aggregation")
+    coefficient = hundredths(item, "aggregationcoef")
     entry.extra_credit = aggregation in _BY_POINTS and coefficient > 0
     entry.note_dropped(
         {
@@ -228,7 +239,8 @@ def read_grade_item(entry: SourceItem, item: Element, gradebook: Element) -> Non
 
 def read_gradebook(course: SourceCourse, gradebook: Element) -> None:
     """Read the categories, after the entries. Work in the root category gets an unnamed one."""
-    if (root := child(gradebook, "grade_categories/*[depth='1']")) is EMPTY:
+    root = child(gradebook, "grade_categories/*[depth='1']")
+    if root is EMPTY:
         return
     categories = {
         category.get("id"): category for category in gradebook.iterfind("grade_categories/*[depth='2']")
@@ -242,26 +254,16 @@ def read_gradebook(course: SourceCourse, gradebook: Element) -> None:
     is_weighted = bool(categories) and (
         is_mean or any(is_set(item, "weightoverride") for item in items.values())
     )
-    weights = {
-        key: 1
-        if aggregation == _MEAN
-        else float(child_text(item, "aggregationcoef" if is_mean else "aggregationcoef2", "0"))
-        for key, item in items.items()
-    }
+    weights = {key: _category_weight(item, aggregation) for key, item in items.items()}
     uncategorised = sum(entry.category == root.get("id") for entry in (*course.entries, *course.unlisted))
     if uncategorised or not categories:
         categories = {root.get("id"): root, **categories}
         weights[root.get("id")] = uncategorised if is_mean else max(1 - sum(weights.values()), 0)
+    total_weight = sum(weights.values()) or 1
     for key, category in categories.items():
-        course.categories[key] = GradeCategory(
-            ""
-            if category is root
-            else clean_title(plain_text(child_text(category, "fullname")), MAX_LABEL_LENGTH),
-            round(HUNDRED_PERCENT * weights[key] / (sum(weights.values()) or 1))
-            if is_weighted
-            else HUNDRED_PERCENT,
-            integer(category, "droplow"),
-        )
+        name = "" if category is root else _category_name(category)
+        weight = round(HUNDRED_PERCENT * weights[key] / total_weight) if is_weighted else HUNDRED_PERCENT
+        course.categories[key] = GradeCategory(name, weight, integer(category, "droplow"))
     course.scheme = GradingScheme(
         weighted=is_weighted,
         missing_as_zero=child_text(root, "aggregateonlygraded") == "0",
@@ -270,15 +272,34 @@ def read_gradebook(course: SourceCourse, gradebook: Element) -> None:
             for letter in gradebook.iterfind("grade_letters/*")
         ),
     )
-    course.notes += dropped_settings(
+    course.notes += _dropped_gradebook_settings(gradebook, aggregation, categories.values())
+
+
+def _category_name(category: Element) -> str:
+    return clean_title(plain_text(child_text(category, "fullname")), MAX_LABEL_LENGTH)
+
+
+def _category_weight(item: Element, aggregation: int) -> float:
+    """Return the weight of a category's grade item, given how the root category combines them."""
+    if aggregation == _MEAN:
+        return 1
+    tag = "aggregationcoef" if aggregation == _WEIGHTED_MEAN else "aggregationcoef2"
+    return float(child_text(item, tag, "0"))
+
+
+def _dropped_gradebook_settings(
+    gradebook: Element, aggregation: int, categories: Iterable[Element]
+) -> list[str]:
+    has_calculations = (
+        gradebook.xpath(".//calculation[normalize-space()]")
+        or aggregation not in (_MEAN, _WEIGHTED_MEAN, *_BY_POINTS)
+        or any(integer(category, "aggregation") not in _BY_POINTS for category in categories)
+    )
+    return dropped_settings(
         {
             _("nested grade categories"): gradebook.xpath("grade_categories/*[depth > 2]"),
             _("manual gradebook columns"): gradebook.xpath("grade_items/*[itemtype = 'manual']"),
             _("rules for dropping grades"): gradebook.xpath("grade_categories/*[keephigh > 0]"),
-            _("grade calculations other than adding points"): gradebook.xpath(
-                ".//calculation[normalize-space()]"
-            )
-            or not (is_mean or aggregation in _BY_POINTS)
-            or any(integer(category, "aggregation") not in _BY_POINTS for category in categories.values()),
+            _("grade calculations other than adding points"): has_calculations,
         }
     )

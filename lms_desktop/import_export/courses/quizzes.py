@@ -10,6 +10,7 @@ from lms_desktop.assessment.quiz import (
     MAX_MINUTES,
     MAX_QUESTIONS,
     FixedQuestion,
+    QuizSettings,
     RandomDraw,
     plan_slots,
 )
@@ -37,6 +38,19 @@ def plan_quizzes(
     return tuple(planner.questions)
 
 
+def _settings_within_limits(entry: SourceItem, settings: QuizSettings) -> QuizSettings:
+    entry.note_dropped({_("time limit"): settings.minutes > MAX_MINUTES})
+    return replace(
+        settings,
+        attempts=settings.attempts if 0 < settings.attempts < MAX_ATTEMPTS else MAX_ATTEMPTS,
+        minutes=settings.minutes if settings.minutes <= MAX_MINUTES else 0,
+    )
+
+
+def _fixed_questions(entry: SourceItem) -> list[int]:
+    return [index for group in entry.groups if group.count is None for index in group.questions]
+
+
 def _within_limit(
     entry: SourceItem, slots: list[FixedQuestion | RandomDraw]
 ) -> Iterator[FixedQuestion | RandomDraw]:
@@ -59,9 +73,7 @@ class _QuizPlanner:
         first: dict[bytes, int] = {}
         quizzes: dict[int, set[SourceItem]] = defaultdict(set)  # that ask each question
         for entry in entries:
-            for index in (
-                index for group in entry.groups if group.count is None for index in group.questions
-            ):
+            for index in _fixed_questions(entry):
                 quizzes[index].add(entry)
         for index, question in enumerate(converted):
             if question.item is not None:
@@ -78,16 +90,9 @@ class _QuizPlanner:
     def plan(self, entry: SourceItem) -> set[int]:
         """Set an entry's plan and return the questions that it can show."""
         assert entry.quiz is not None
-        settings = entry.quiz.plan.settings
-        entry.note_dropped({_("time limit"): settings.minutes > MAX_MINUTES})
-        settings = replace(
-            settings,
-            attempts=settings.attempts if 0 < settings.attempts < MAX_ATTEMPTS else MAX_ATTEMPTS,
-            minutes=settings.minutes if settings.minutes <= MAX_MINUTES else 0,
-        )
-        plan = replace(
-            entry.quiz.plan, entries=tuple(_within_limit(entry, self._entries(entry))), settings=settings
-        )
+        settings = _settings_within_limits(entry, entry.quiz.plan.settings)
+        entries = tuple(_within_limit(entry, self._entries(entry)))
+        plan = replace(entry.quiz.plan, entries=entries, settings=settings)
         if not plan.entries:
             entry.skip(_("It has no questions that can be imported."))
             return set()
@@ -97,25 +102,28 @@ class _QuizPlanner:
             plan = replace(plan, entries=tuple(replace(slot, points=100) for slot in plan.entries))
             slots = plan_slots(plan, self._bank)
         pool = {question for slot in slots for question in slot.pool}
-        wanted = sum(
-            len(group.questions) or 1 if group.count is None else group.count for group in entry.groups
-        )
-        unusable = {index for group in entry.groups for index in group.questions} - self._ids.keys()
-        if count := max(min(wanted, MAX_QUESTIONS) - sum(slot.count for slot in slots), len(unusable)):
-            note = _("Questions left out as missing, repeated or unsupported: {count}.")
-            entry.notes.append(note.format(count=count))
-        if count := sum(bool(self.questions[question].notes) for question in pool):
-            entry.notes.append(_("Questions with changes: {count}.").format(count=count))
+        self._note_left_out(entry, asked=sum(slot.count for slot in slots))
+        changed = sum(bool(self.questions[question].notes) for question in pool)
+        if changed:
+            entry.notes.append(_("Questions with changes: {count}.").format(count=changed))
         if not (settings.practice and settings.show_answers):
             entry.keep_as_draft(_("Draft: check this quiz, then publish it."))
         is_scaled = entry.quiz.points != sum(slot.count * slot.points for slot in slots)
         entry.quiz = replace(entry.quiz, plan=plan, points=entry.quiz.points if is_scaled else 0)
         return pool
 
+    def _note_left_out(self, entry: SourceItem, asked: int) -> None:
+        wanted = sum(
+            (len(group.questions) or 1) if group.count is None else group.count for group in entry.groups
+        )
+        unusable = {index for group in entry.groups for index in group.questions} - self._ids.keys()
+        count = max(min(wanted, MAX_QUESTIONS) - asked, len(unusable))
+        if count:
+            note = _("Questions left out as missing, repeated or unsupported: {count}.")
+            entry.notes.append(note.format(count=count))
+
     def _entries(self, entry: SourceItem) -> list[FixedQuestion | RandomDraw]:
-        fixed = {
-            self._ids.get(index) for group in entry.groups if group.count is None for index in group.questions
-        }
+        fixed = {self._ids.get(index) for index in _fixed_questions(entry)}
         unused = set(fixed)
         entries: list[FixedQuestion | RandomDraw] = []
         for group in entry.groups:
@@ -135,7 +143,8 @@ class _QuizPlanner:
             pool = tuple(key for key in points if key not in fixed and self._bank[key].body.fields())
             draws = (draw for draw in entries if isinstance(draw, RandomDraw))
             taken = sum(min(draw.count, len(set(draw.items) & set(pool))) for draw in draws)
-            if (count := min(group.count, len(pool) - taken)) > 0:
+            count = min(group.count, len(pool) - taken)
+            if count > 0:
                 entries.append(
                     RandomDraw(clean_title(group.title or entry.title), count, points[pool[0]], pool)
                 )

@@ -145,24 +145,18 @@ class _MoodleWriter:
             html += "<ul>" + "".join(f"<li>{option}</li>" for option in options) + "</ul>"
         self._rich(self._question, "hint", html)
 
-    def _body(self, body: ItemBody) -> str:
+    def _body(self, body: ItemBody) -> str:  # noqa: C901 - one case per question type
         """Write the answers and return Moodle's name for the type."""
         match body:
             case SingleChoice() | MultipleChoice():
-                self._set(
-                    single=str(isinstance(body, SingleChoice)).lower(), shuffleanswers=int(body.shuffle)
-                )
-                for option in body.options:
-                    self._answer(self._html(option.text), option.credit, option.feedback, "html")
+                self._choice(body)
                 return "multichoice"
             case TrueFalse():
                 self._answer("true", FULL_CREDIT * body.answer, body.true_feedback)
                 self._answer("false", FULL_CREDIT * (not body.answer), body.false_feedback)
                 return "truefalse"
             case ShortAnswer():
-                self._set(usecase=int(body.case_sensitive))
-                for answer in body.answers:
-                    self._answer(_pattern(body, answer), answer.credit, answer.feedback)
+                self._short_answer(body)
                 return "shortanswer"
             case Algebraic():
                 self.notes.append(
@@ -178,30 +172,41 @@ class _MoodleWriter:
                 )
                 return self._body(body.as_matching())
             case Matching():
-                self._set(shuffleanswers=1)
-                for pair in (*body.pairs, *(MatchingPair("", text) for text in body.distractors)):
-                    answer = _add(
-                        self._rich(self._question, "subquestion", self._html(pair.prompt)), "answer"
-                    )
-                    _add(answer, "text", self._inline(pair.answer))
-                    if needs_rich_text(pair.answer):
-                        self.notes.append(_("Moodle shows matching answers as plain text."))
+                self._matching(body)
                 return "matching"
             case Essay() | FileUpload():
-                files = int(isinstance(body, FileUpload))
-                self._set(
-                    responseformat="noinline" if files else "editor",
-                    responserequired=1 - files,
-                    attachments=-files,
-                    attachmentsrequired=files,
-                )
-                self._rich(self._question, "graderinfo", self._html(body.grading_notes))
+                self._essay(body)
                 return "essay"
             case FillInBlanks():
                 return "cloze"
             case TextOnly():
                 return "description"
         raise unsupported(_(body.LABEL))
+
+    def _choice(self, body: SingleChoice | MultipleChoice) -> None:
+        self._set(single=str(isinstance(body, SingleChoice)).lower(), shuffleanswers=int(body.shuffle))
+        for option in body.options:
+            self._answer(self._html(option.text), option.credit, option.feedback, "html")
+
+    def _short_answer(self, body: ShortAnswer) -> None:
+        self._set(usecase=int(body.case_sensitive))
+        for answer in body.answers:
+            self._answer(_pattern(body, answer), answer.credit, answer.feedback)
+
+    def _matching(self, body: Matching) -> None:
+        self._set(shuffleanswers=1)
+        for pair in (*body.pairs, *(MatchingPair("", text) for text in body.distractors)):
+            subquestion = self._rich(self._question, "subquestion", self._html(pair.prompt))
+            _add(_add(subquestion, "answer"), "text", self._inline(pair.answer))
+            if needs_rich_text(pair.answer):
+                self.notes.append(_("Moodle shows matching answers as plain text."))
+
+    def _essay(self, body: Essay | FileUpload) -> None:
+        if isinstance(body, FileUpload):
+            self._set(responseformat="noinline", responserequired=0, attachments=-1, attachmentsrequired=1)
+        else:
+            self._set(responseformat="editor", responserequired=1, attachments=0, attachmentsrequired=0)
+        self._rich(self._question, "graderinfo", self._html(body.grading_notes))
 
     def _note_numeric_settings(self, body: Numeric, blank: int) -> Numeric:
         """Keep what Moodle cannot express for a later import, and return the rest."""

@@ -94,7 +94,8 @@ def qti_metadata(element: Element, name: str) -> str:
 
 class _Qti12Parser:
     def __init__(self, item: Element, texts: TextImporter) -> None:
-        self._item, self._texts = item, texts
+        self._item = item
+        self._texts = texts
         self._type = qti_metadata(item, "question_type")
         self._conditions = item.xpath("resprocessing[1]/respcondition")
         variables = item.xpath("resprocessing[1]//decvar[@varname='SCORE']") or item.findall(".//decvar")
@@ -111,11 +112,14 @@ class _Qti12Parser:
         self._parts: dict[str, Interaction] = {}
 
     def read(self) -> QuizItem:
-        item, texts = self._item, self._texts
+        item = self._item
+        texts = self._texts
         if self._type == "categorization_question":
-            result, best = self._with_feedback(self._categorisation()), Fraction(1)
+            result = self._with_feedback(self._categorisation())
+            best = Fraction(1)
         elif self._type == "calculated_question" and item.find(".//var_set") is not None:
-            result, best = self._with_feedback(self._first_variant()), Fraction(1)
+            result = self._with_feedback(self._first_variant())
+            best = Fraction(1)
         elif self._type and self._type not in (*_CANVAS_KINDS, *_UNSCORED):
             raise unsupported(self._type)
         elif (body := self._unscored_body()) is not None:
@@ -167,7 +171,8 @@ class _Qti12Parser:
 
     def _first_variant(self) -> QuizItem:
         """Canvas exports a formula question with sets of values and their answers."""
-        variant, html = self._item.find(".//var_set"), _html(self._item.find("presentation"))
+        variant = self._item.find(".//var_set")
+        html = _html(self._item.find("presentation"))
         for variable in variant.findall("var"):
             for pattern in ("[{}]", "`{}`"):
                 html = html.replace(pattern.format(variable.get("name")), child_text(variable, "."))
@@ -203,67 +208,59 @@ class _Qti12Parser:
         return None
 
     def _interaction(self, element: Element) -> Interaction:
-        if (
-            element.tag not in ("response_lid", "response_str", "response_num")
-            or element.get("rcardinality") == "Ordered"
-        ):
-            raise unsupported(f"{element.tag} {element.get('rcardinality', '')}".strip())
-        for other in element.xpath("render_hotspot | render_slider | render_extension"):
-            raise unsupported(other.tag)
-        part = Interaction(
-            element.get("ident"),
-            "text",
-            shuffle=bool(element.xpath("render_choice[@shuffle='Yes' or @shuffle='yes']")),
-        )
-        part.shuffle |= bool(self._type) and not element.xpath("*/@shuffle")  # Canvas leaves it to the quiz
-        part.shuffle &= not element.xpath(".//response_label[@rshuffle='No']")
-        path = "conditionvar//*[@respident=$name or ($only and @respident)][count(ancestor::not) mod 2 = 0]"
-        tests: list[Element] = []
-        rewarded: list[Element] = []
-        for condition in self._conditions:
-            matches = condition.xpath(path, name=part.identifier, only=len(self._inputs) == 1)
-            tests += matches
-            rewarded += matches if self._apply(condition, Fraction(0)) > 0 else []
+        _require_supported_input(element)
+        part = Interaction(element.get("ident"), "text", shuffle=self._is_shuffled(element))
+        tests, rewarded = self._find_tests(part.identifier)
         part.correct = tuple(dict.fromkeys(child_text(test, ".") for test in rewarded))
-        labels = {
-            label.get("ident"): _html(label) or label.text or ""
-            for label in element.findall("render_choice//response_label")
-        }
-        labels = {name: html for name, html in labels.items() if html.strip() or name in part.correct}
+        labels = _option_labels(element, part.correct)
         if self._type:
             part.kind = _CANVAS_KINDS[self._type]
         elif labels:
             part.kind = "multiple" if element.get("rcardinality", "").lower() == "multiple" else "single"
-        elif (
-            element.tag == "response_num"
-            or any(test.tag in _COMPARISONS for test in tests)
-            or (
-                element.xpath("render_fib[@fibtype and @fibtype != 'String']")
-                and all(map(_is_number, part.correct))
-            )
-        ):
+        elif _takes_number(element, tests, part.correct):
             part.kind = "number"
         if part.kind == "number":
             part.ranges = list(dict.fromkeys(map(_range, rewarded if self._type else tests)))
             part.figures = _common_figures(rewarded)
         elif part.kind != "text":
-            part.options = {name: self._texts.convert(html) for name, html in labels.items()}
-        elif labels:  # Canvas writes the accepted texts of a blank as its options
-            if element.xpath(".//*[@answer_type and @answer_type != 'openEntry']"):
-                part.kind, part.options = (
-                    "single",
-                    {name: self._texts.convert(html) for name, html in labels.items()},
-                )
-            else:
-                part.keys = [child_text(label, ".//mattext") for label in element.iter("response_label")]
-                part.correct = tuple(filter(None, part.keys))
+            part.options = self._convert_labels(labels)
+        elif labels:
+            self._read_canvas_blank(part, element, labels)
         else:
             part.keys = list(dict.fromkeys(child_text(test, ".") for test in tests))
-        for algorithm in element.xpath(
-            ".//@scoring_algorithm[. = 'TextRegex' or . = 'TextCloseEnough' or . = 'TextContainsAnswer']"
-        ):
-            raise unsupported(algorithm)
+        _require_supported_scoring(element)
         return part
+
+    def _is_shuffled(self, element: Element) -> bool:
+        if element.xpath(".//response_label[@rshuffle='No']"):
+            return False
+        if self._type and not element.xpath("*/@shuffle"):  # Canvas leaves it to the quiz
+            return True
+        return bool(element.xpath("render_choice[@shuffle='Yes' or @shuffle='yes']"))
+
+    def _find_tests(self, identifier: str) -> tuple[list[Element], list[Element]]:
+        """Return the tests of one input that are not negated, and those of them that earn points."""
+        path = "conditionvar//*[@respident=$name or ($only and @respident)][count(ancestor::not) mod 2 = 0]"
+        tests: list[Element] = []
+        rewarded: list[Element] = []
+        for condition in self._conditions:
+            matches = condition.xpath(path, name=identifier, only=len(self._inputs) == 1)
+            tests += matches
+            if self._apply(condition, Fraction(0)) > 0:
+                rewarded += matches
+        return tests, rewarded
+
+    def _convert_labels(self, labels: dict[str, str]) -> dict[str, str]:
+        return {name: self._texts.convert(html) for name, html in labels.items()}
+
+    def _read_canvas_blank(self, part: Interaction, element: Element, labels: dict[str, str]) -> None:
+        """Canvas writes the accepted texts of a typed blank as options, like those of a drop-down."""
+        if element.xpath(".//*[@answer_type and @answer_type != 'openEntry']"):
+            part.kind = "single"
+            part.options = self._convert_labels(labels)
+        else:
+            part.keys = [child_text(label, ".//mattext") for label in element.iter("response_label")]
+            part.correct = tuple(filter(None, part.keys))
 
     def _text(self) -> str:
         """Return the question text, with a marker for each input unless there is just one at the end."""
@@ -292,7 +289,9 @@ class _Qti12Parser:
         return self._texts.convert(html)
 
     def _process(self, responses: dict[str, Selection]) -> tuple[Fraction, list[str]]:
-        score, shown, matched = exact_number(self._variable.get("defaultval") or "0"), ["general_fb"], False
+        score = exact_number(self._variable.get("defaultval") or "0")
+        shown = ["general_fb"]
+        matched = False
         for condition in self._conditions:
             if all(
                 self._holds(test, responses, matched and not self._type)
@@ -328,13 +327,8 @@ class _Qti12Parser:
     def _holds(self, test: Element, responses: dict[str, Selection], matched: bool) -> bool:
         results = (self._holds(child, responses, matched) for child in test)
         match test.tag:
-            case "conditionvar" if (
-                len({(child.tag, child.get("respident")) for child in test}) == 1
-                and test[0].tag == "varequal"
-                and (part := self._part(test[0]))
-                and part.kind != "multiple"
-            ):
-                return any(results)  # one value cannot equal them all, so they are alternatives
+            case "conditionvar" if self._lists_alternatives(test):
+                return any(results)
             case "conditionvar" | "and":
                 return all(results)
             case "or":
@@ -343,9 +337,20 @@ class _Qti12Parser:
                 return not any(results)
             case "other":
                 return not matched
-            case tag if tag not in ("varequal", "unanswered", *_COMPARISONS):
-                raise unsupported(tag)
-        part, key = self._part(test), child_text(test, ".")
+        return self._compare(test, responses)
+
+    def _lists_alternatives(self, test: Element) -> bool:
+        """Return whether `test` compares a single value with several keys, which it cannot all equal."""
+        if len({(child.tag, child.get("respident")) for child in test}) != 1 or test[0].tag != "varequal":
+            return False
+        part = self._part(test[0])
+        return part is not None and part.kind != "multiple"
+
+    def _compare(self, test: Element, responses: dict[str, Selection]) -> bool:
+        if test.tag not in ("varequal", "unanswered", *_COMPARISONS):
+            raise unsupported(test.tag)
+        part = self._part(test)
+        key = child_text(test, ".")
         if part is None:
             return False
         if part.kind == "text":
@@ -365,6 +370,41 @@ class _Qti12Parser:
 
     def _part(self, test: Element) -> Interaction | None:
         return self._parts.get(test.get("respident") if len(self._parts) > 1 else next(iter(self._parts)))
+
+
+def _require_supported_input(element: Element) -> None:
+    if (
+        element.tag not in ("response_lid", "response_str", "response_num")
+        or element.get("rcardinality") == "Ordered"
+    ):
+        raise unsupported(f"{element.tag} {element.get('rcardinality', '')}".strip())
+    renderers = element.xpath("render_hotspot | render_slider | render_extension")
+    if renderers:
+        raise unsupported(renderers[0].tag)
+
+
+def _require_supported_scoring(element: Element) -> None:
+    algorithms = element.xpath(
+        ".//@scoring_algorithm[. = 'TextRegex' or . = 'TextCloseEnough' or . = 'TextContainsAnswer']"
+    )
+    if algorithms:
+        raise unsupported(algorithms[0])
+
+
+def _option_labels(element: Element, correct: Selection) -> dict[str, str]:
+    """Return the HTML of each option. An empty one is kept only if it is correct."""
+    labels = {
+        label.get("ident"): _html(label) or label.text or ""
+        for label in element.findall("render_choice//response_label")
+    }
+    return {name: html for name, html in labels.items() if html.strip() or name in correct}
+
+
+def _takes_number(element: Element, tests: list[Element], correct: Selection) -> bool:
+    if element.tag == "response_num" or any(test.tag in _COMPARISONS for test in tests):
+        return True
+    is_numeric_field = bool(element.xpath("render_fib[@fibtype and @fibtype != 'String']"))
+    return is_numeric_field and all(map(_is_number, correct))
 
 
 def _canvas_score(part: Interaction, selection: Selection) -> Fraction:

@@ -59,8 +59,10 @@ class _Qti21Parser:
         etree.strip_elements(item, "endAttemptInteraction", with_tail=False)  # a button that shows a hint
 
     def read(self) -> QuizItem:
-        inputs, texts = self._item.xpath(_INPUTS), self._texts
-        tags, feedback = [element.tag for element in inputs], [text for _condition, text in self._feedback]
+        inputs = self._item.xpath(_INPUTS)
+        texts = self._texts
+        tags = [element.tag for element in inputs]
+        feedback = [text for _condition, text in self._feedback]
         declared = sum(self._processor.variables.get("MAXSCORE", ()))
         if tags in ([], ["extendedTextInteraction"], ["uploadInteraction"]):
             body: AnyBody = TextOnly()
@@ -101,33 +103,35 @@ class _Qti21Parser:
         declaration = self._processor.declarations[name]
         part = Interaction(name, "text", correct=_correct(declaration))
         if element.tag != "textEntryInteraction":
-            limit = int(element.get("maxChoices", "0"))
-            part.kind = "single" if declaration.get("cardinality") == "single" or limit == 1 else "multiple"
-            part.shuffle = element.get("shuffle") == "true" and not element.xpath("*[@fixed='true']")
-            part.options = {
-                choice.get("identifier"): self._take(choice)
-                for choice in element.xpath("simpleChoice | inlineChoice")
-            }
-            if part.kind == "multiple" and 0 < limit < len(part.options):
-                self._texts.notes.append(
-                    _("Students can select any number of options. Check the credit for wrong ones.")
-                )
+            self._read_choices(part, element, declaration)
             return part
         tests = self._item.xpath("responseProcessing//*[variable/@identifier=$name]", name=name)
-        keys = [
-            *part.correct,
-            *map(str, declaration.xpath("mapping/*/@mapKey")),
-            *(child_text(test, "baseValue") for test in tests),
-            *(str(key) for test in tests for key in test.xpath("multiple/baseValue/text()")),
-        ]
-        keys = list(dict.fromkeys(filter(None, map(str.strip, keys))))
+        keys = _typed_keys(part.correct, declaration, tests)
         if declaration.get("baseType") == "string":
             part.keys = keys
-            return part
-        part.kind, part.ranges = "number", [NumericAnswer(key) for key in keys]
+        else:
+            self._read_numbers(part, keys, tests)
+        return part
+
+    def _read_choices(self, part: Interaction, element: Element, declaration: Element) -> None:
+        limit = int(element.get("maxChoices", "0"))
+        part.kind = "single" if declaration.get("cardinality") == "single" or limit == 1 else "multiple"
+        part.shuffle = element.get("shuffle") == "true" and not element.xpath("*[@fixed='true']")
+        part.options = {
+            choice.get("identifier"): self._take(choice)
+            for choice in element.xpath("simpleChoice | inlineChoice")
+        }
+        if part.kind == "multiple" and 0 < limit < len(part.options):
+            self._texts.notes.append(
+                _("Students can select any number of options. Check the credit for wrong ones.")
+            )
+
+    def _read_numbers(self, part: Interaction, keys: list[str], tests: list[Element]) -> None:
+        part.kind = "number"
+        part.ranges = [NumericAnswer(key) for key in keys]
         bounds = []
         for test in tests:
-            for operand in test.xpath("*[not(self::variable and @identifier=$name)]", name=name):
+            for operand in test.xpath("*[not(self::variable and @identifier=$name)]", name=part.identifier):
                 if test.tag == "equal":
                     part.ranges.append(equal_range(test, self._processor.evaluate(operand)[0]))
                 elif test.tag == "equalRounded":
@@ -141,7 +145,6 @@ class _Qti21Parser:
         if len(figures) > 1:
             raise unsupported("equalRounded")
         part.figures = next(iter(figures), None)
-        return part
 
     def _pairs(self, element: Element) -> list[Interaction]:
         """Treat each prompt as a drop-down whose options are directed pairs."""
@@ -186,7 +189,8 @@ class _Qti21Parser:
         merged: dict[str, Selection] = defaultdict(tuple)
         for name, selection in responses.items():
             merged[name.split()[0]] += selection
-        score, variables = self._processor.run(merged), self._processor.variables
+        score = self._processor.run(merged)
+        variables = self._processor.variables
         return score, [
             text
             for condition, text in self._feedback
@@ -194,6 +198,17 @@ class _Qti21Parser:
             and (condition.get("identifier") in variables.get(condition.get("outcomeIdentifier", ""), ()))
             != (condition.get("showHide") == "hide")
         ]
+
+
+def _typed_keys(correct: Selection, declaration: Element, tests: list[Element]) -> list[str]:
+    """Return every distinct value with which a typed response is compared."""
+    keys = [
+        *correct,
+        *map(str, declaration.xpath("mapping/*/@mapKey")),
+        *(child_text(test, "baseValue") for test in tests),
+        *(str(key) for test in tests for key in test.xpath("multiple/baseValue/text()")),
+    ]
+    return list(dict.fromkeys(filter(None, map(str.strip, keys))))
 
 
 def _correct(declaration: Element) -> Selection:

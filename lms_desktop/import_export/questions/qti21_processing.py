@@ -110,16 +110,13 @@ class Qti21Processor:
             return Fraction(sum(self.variables.get("SCORE", ())))
         if self._template and not re.search(r"(match_correct|map_response)(\.xml)?$", self._template):
             raise unsupported(self._template)
-        return Fraction(
-            sum(
-                self._map(name)
-                if "match_correct" not in self._template
-                and self.declarations[name].find("mapping") is not None
-                else bool(values)
-                and sorted(self.variables[name]) == sorted(self._declared(name, "correctResponse"))
-                for name, values in responses.items()
-            )
-        )
+        return Fraction(sum(self._score_by_template(name) for name in responses))
+
+    def _score_by_template(self, name: str) -> Fraction:
+        if "match_correct" not in self._template and self.declarations[name].find("mapping") is not None:
+            return self._map(name)
+        values = self.variables[name]
+        return Fraction(bool(values) and sorted(values) == sorted(self._declared(name, "correctResponse")))
 
     def _declared(self, name: str, tag: str) -> _Values:
         declaration = self.declarations[name]
@@ -151,7 +148,7 @@ class Qti21Processor:
                 raise unsupported(rule.tag)
         return True
 
-    def evaluate(self, expression: Element) -> _Values:
+    def evaluate(self, expression: Element) -> _Values:  # noqa: C901 - one case per QTI expression
         name = expression.get("identifier")
         operands = [self.evaluate(child) for child in expression]
         values = tuple(value for operand in operands for value in operand)
@@ -179,8 +176,10 @@ class Qti21Processor:
         return (_operate(expression, operands, values),) if all(operands) else ()
 
     def _map(self, name: str) -> Fraction:
-        declaration, total = self.declarations[name], Fraction(0)
-        (mapping,), base_type = declaration.findall("mapping"), declaration.get("baseType")
+        declaration = self.declarations[name]
+        (mapping,) = declaration.findall("mapping")
+        base_type = declaration.get("baseType")
+        total = Fraction(0)
         for value in set(self.variables.get(name, ())):
             points = mapping.get("defaultValue", "0")
             for entry in mapping:
@@ -196,7 +195,7 @@ class Qti21Processor:
         return total
 
 
-def _operate(expression: Element, operands: list[_Values], values: _Values) -> Any:
+def _operate(expression: Element, operands: list[_Values], values: _Values) -> Any:  # noqa: C901 - a flat table
     """Apply an operator to operands that are not NULL."""
     match tag := expression.tag:
         case "and" | "or":
@@ -210,15 +209,8 @@ def _operate(expression: Element, operands: list[_Values], values: _Values) -> A
         case "contains":
             return set(operands[0]) >= set(operands[1])
         case "stringMatch" if expression.get("substring") != "true":
-            return (
-                len(
-                    {
-                        str(value).lower() if expression.get("caseSensitive") == "false" else value
-                        for value in values
-                    }
-                )
-                == 1
-            )
+            ignores_case = expression.get("caseSensitive") == "false"
+            return len({str(value).lower() if ignores_case else value for value in values}) == 1
         case "equal":
             response, key = values if expression[0].tag == "variable" else values[::-1]
             return equal_range(expression, key).accepts(response)

@@ -6,7 +6,7 @@ import re
 import zipfile
 import zlib
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache, partial
 from html import unescape
@@ -145,7 +145,8 @@ class _QuestionPackage:
 
     def __init__(self, names: Iterable[str], read: Callable[[str], bytes]) -> None:
         self._entries = dict.fromkeys(name for name in names if "__MACOSX" not in name)
-        self._read, self._read_image = read, cache(read)
+        self._read = read
+        self._read_image = cache(read)
         self._count = 0
         self._indexes: dict[object, int] = {}
         self._items: dict[Element, QuizGroup] = {}
@@ -169,32 +170,27 @@ class _QuestionPackage:
         }
         kinds = {name: _root_tag(text) for name, text in documents.items()}
         order: dict[str, int] = {}
-        for index in (
-            name for kind in ("assessmentTest", "manifest") for name in documents if kinds[name] == kind
-        ):
-            for href in re.findall(
-                r'<(?:\w+:)?(?:assessmentItemRef|resource|file)\b[^<>]*href="([^"]*)"', documents[index]
-            ):
-                path = _resolve(index, unescape(href))
-                if kinds[index] == "assessmentTest" and path not in documents:
-                    yield ConvertedItem(
-                        path, None, (_("This file is missing from the package. Export it again."),)
-                    )
-                order.setdefault(path, len(order))
-        # A Canvas course export has each quiz twice, and only this version has every question type.
-        complete = {
-            posixpath.basename(name).removesuffix(".xml.qti"): name
-            for name, text in documents.items()
-            if "non_cc_assessments/" in name and re.search(r"<item\s|sourcebank_ref", text)
-        }
-        originals = {name: complete.get(posixpath.basename(posixpath.dirname(name))) for name in documents}
+        for kind, path in _listed_files(documents, kinds):
+            if kind == "assessmentTest" and path not in documents:
+                yield ConvertedItem(
+                    path, None, (_("This file is missing from the package. Export it again."),)
+                )
+            order.setdefault(path, len(order))
+        complete_versions = _complete_versions(documents)
         for name in sorted(documents, key=lambda name: order.get(name, len(order))):
+            if name in complete_versions:
+                continue
             suffix = f" ({posixpath.basename(name)})" if name else ""
-            for result in () if originals[name] else self._read_document(name, kinds[name], documents[name]):
+            for result in self._read_document(name, kinds[name], documents[name]):
                 yield result._replace(source=result.source + suffix)
         self._quizzes |= {
-            name: self._quizzes[full] for name, full in originals.items() if full in self._quizzes
+            name: self._quizzes[complete]
+            for name, complete in complete_versions.items()
+            if complete in self._quizzes
         }
+        yield from self._report_missing_banks()
+
+    def _report_missing_banks(self) -> Iterator[ConvertedItem]:
         for quiz in self._quizzes.values():
             for bank in map(str.strip, quiz.xpath(".//sourcebank_ref/text() | .//@sourcebank_ref")):
                 if bank not in self._banks and self._indexes.setdefault(bank, self._count) == self._count:
@@ -277,6 +273,30 @@ def _source(item: Element) -> str:
 def _worth(group: QuizGroup, points: str) -> QuizGroup:
     quantity = parse_quantity(points)
     return replace(group, points=round(quantity.value * 100)) if quantity else group
+
+
+def _listed_files(documents: Mapping[str, str], kinds: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """Yield the paths that tests and then manifests list, each after the kind of document that lists it."""
+    reference = r'<(?:\w+:)?(?:assessmentItemRef|resource|file)\b[^<>]*href="([^"]*)"'
+    for kind in ("assessmentTest", "manifest"):
+        for name, text in documents.items():
+            if kinds[name] == kind:
+                for href in re.findall(reference, text):
+                    yield kind, _resolve(name, unescape(href))
+
+
+def _complete_versions(documents: Mapping[str, str]) -> dict[str, str]:
+    """Map each document that another one supersedes to that one.
+
+    A Canvas course export has each quiz twice, and only one version has every question type.
+    """
+    by_quiz = {
+        posixpath.basename(name).removesuffix(".xml.qti"): name
+        for name, text in documents.items()
+        if "non_cc_assessments/" in name and re.search(r"<item\s|sourcebank_ref", text)
+    }
+    folders = {name: posixpath.basename(posixpath.dirname(name)) for name in documents}
+    return {name: by_quiz[folder] for name, folder in folders.items() if folder in by_quiz}
 
 
 def _resolve(document: str, url: str) -> str:

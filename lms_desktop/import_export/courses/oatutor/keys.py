@@ -65,18 +65,21 @@ def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -
     ]
     if not bodies:
         raise _unmarkable(keys[0])
+    body = _best_against_copies(bodies, copies)
+    if body is None:
+        message = _("Its answer cannot be marked: a copy of the question would count as “{key}”.")
+        raise UnmarkableKeyError(message.format(key=texts[0][:60]))
+    return body
+
+
+def _best_against_copies(bodies: Sequence[TypedBody], copies: Sequence[str]) -> TypedBody | None:
+    """Return the first body that marks every copy wrong, or else the first that accepts none."""
     marks = [(body, {_mark(body, copy) for copy in copies}) for body in bodies]
     usable = [(body, copy_marks) for body, copy_marks in marks if 1 not in copy_marks]
     for body, copy_marks in usable:
         if None not in copy_marks or isinstance(body, Numeric):  # which asks for a number instead of a sum
             return body
-    if usable:
-        return usable[0][0]  # It leaves a copy unmarked.
-    raise UnmarkableKeyError(
-        _("Its answer cannot be marked: a copy of the question would count as “{key}”.").format(
-            key=texts[0][:60]
-        )
-    )
+    return usable[0][0] if usable else None
 
 
 def _copies(formulas: Sequence[str], keys: Sequence[Expression]) -> list[str]:
