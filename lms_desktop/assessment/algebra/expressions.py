@@ -86,10 +86,7 @@ def _value(expression: Expression, point: Mapping[str, Decimal]) -> Decimal:
         case "variable":
             return point[expression.text]
         case "sum":
-            total = sum(values, Decimal(0))
-            if max(map(Decimal.copy_abs, values)) > _MAX_MAGNITUDE_LOST * (1 + abs(total)):
-                raise Overflow  # catastrophic cancellation
-            return total
+            return _checked_sum(values)
         case "negative":
             return -values[0]
         case "product":
@@ -104,6 +101,13 @@ def _value(expression: Expression, point: Mapping[str, Decimal]) -> Decimal:
             return FUNCTIONS[expression.text](values[0])
 
 
+def _checked_sum(terms: list[Decimal]) -> Decimal:
+    total = sum(terms, Decimal(0))
+    if max(map(Decimal.copy_abs, terms)) > _MAX_MAGNITUDE_LOST * (1 + abs(total)):
+        raise Overflow  # catastrophic cancellation
+    return total
+
+
 def format_expression(expression: Expression) -> str:
     """Spell out every multiplication and any doubtful grouping: `1/2x` gives "(1/2)·x"."""
     if not expression.operands:
@@ -116,11 +120,7 @@ def format_expression(expression: Expression) -> str:
         case "negative":
             return "−" + _bracketed(first, "sum", "negative")
         case "product":
-            text, is_quotient = _bracketed(first, "sum", "product"), False
-            for factor in others:
-                text, is_quotient = f"({text})" if is_quotient else text, factor.kind == "inverse"
-                text += ("" if is_quotient else "·") + _bracketed(factor, "sum", "negative", "product")
-            return text
+            return _format_product(first, others)
         case "inverse":
             return "/" + _bracketed(first, "sum", "negative", "product")
         case "power":
@@ -129,6 +129,17 @@ def format_expression(expression: Expression) -> str:
             return base + (exponent.translate(_SUPERSCRIPTS) if exponent.isdecimal() else f"^({exponent})")
         case _:
             return f"{expression.text}({format_expression(first)})"
+
+
+def _format_product(first: Expression, others: list[Expression]) -> str:
+    text = _bracketed(first, "sum", "product")
+    is_quotient = False
+    for factor in others:
+        if is_quotient:
+            text = f"({text})"
+        is_quotient = factor.kind == "inverse"
+        text += ("" if is_quotient else "·") + _bracketed(factor, "sum", "negative", "product")
+    return text
 
 
 def _bracketed(expression: Expression, *kinds: str) -> str:
