@@ -69,7 +69,8 @@ class HtmlReader:
     """Reads HTML as a browser would display it, and collects `notes` on whatever that loses."""
 
     def __init__(self, image: UrlHook, link: UrlHook) -> None:
-        self._find_image, self._find_link = image, link
+        self._find_image = image
+        self._find_link = link
         self._styles = StyleSheet("")
         self._depth = 0
         self.notes: list[str] = []
@@ -97,16 +98,22 @@ class HtmlReader:
         return nodes
 
     def _element(self, element: Any, style: TextStyle) -> Iterable[Block | Span]:
-        tag, css = element.tag, self._styles.css(element)
+        tag = element.tag
+        css = self._styles.css(element)
         if self._is_hidden(element, css):
             return []
-        if tag == "a" and (href := element.get("href", "").strip()) and not href.startswith("#"):
+        href = element.get("href", "").strip() if tag == "a" else ""
+        if href and not href.startswith("#"):
             style = style._replace(href=self._link(href))
         style = style.inside(tag, css)
         if formula := _formula(element):
             return [formula._replace(href=style.href)] if formula.text else []
-        if (spans := self._embedded(element, css, style)) is not None:
-            return spans
+        replacement = self._embedded(element, css, style)
+        return self._container(element, css, style) if replacement is None else replacement
+
+    def _container(self, element: Any, css: Css, style: TextStyle) -> Iterable[Block | Span]:
+        """Read an element whose children are displayed."""
+        tag = element.tag
         if css and not (style.href or "code" in style.marks) and is_coloured(css) and _has_text(element):
             self.notes.append(_("Text colours were removed."))
         nodes = self._content(element, style)
@@ -187,7 +194,8 @@ class HtmlReader:
 
     def _image(self, url: str, description: str, css: Css, style: TextStyle) -> Span:
         description = " ".join(description.split())
-        if src := self._find_image(url := url.strip()):
+        url = url.strip()
+        if src := self._find_image(url):
             width = pixels(css.get("width", ""))
             return Span("image", description, href=style.href, src=_encode_url(src), width=width)
         name = url.partition(",")[0][:40] if url.startswith("data:") else _describe_url(url)

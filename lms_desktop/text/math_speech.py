@@ -112,33 +112,18 @@ def speak_power(exponent: str) -> str:
     return text.format(term=exponent)
 
 
-def _speak(element: Element) -> str:
+def _speak(element: Element) -> str:  # noqa: C901 - one case per MathML element
     parts = [_tidy(_speak(child)) for child in element]
     symbols = [unescape("".join(child.itertext())).strip() for child in element]
-    tag, whole = element.tag.rpartition("}")[2], " ".join(parts)
+    tag = element.tag.rpartition("}")[2]
+    whole = " ".join(parts)
     match tag, parts:
         case "mfrac", [top, bottom]:
-            if element.get("linethickness") == "0":
-                text = _("{top} choose {bottom}")
-            elif _is_term(top) and _is_term(bottom):
-                text = _("the fraction {top} over {bottom},")
-            else:
-                text = _("the fraction with numerator {top}, and denominator {bottom}, end fraction,")
-            return text.format(top=top, bottom=bottom)
+            return _speak_fraction(top, bottom, has_bar=element.get("linethickness") != "0")
         case "msqrt", _parts:
-            text = (
-                _("the square root of {term},")
-                if _is_term(whole)
-                else _("the square root of {term}, end root,")
-            )
-            return text.format(term=whole)
+            return _speak_square_root(whole)
         case "mroot", [base, degree]:
-            text = (
-                _("the cube root of {term}, end root,")
-                if degree == "3"
-                else _("root {degree} of {term}, end root,")
-            )
-            return text.format(term=base, degree=degree)
+            return _speak_root(base, degree)
         case "mover", [base, _accent] if symbols[1] in _ACCENTS:
             return _(_ACCENTS[symbols[1]]).format(term=base)
         case "msubsup" | "munderover", [base, lower, upper] if symbols[0] in ("∑", "∏", "∫"):
@@ -146,18 +131,46 @@ def _speak(element: Element) -> str:
         case "msup" | "mover", [base, upper]:
             return f"{base} {_('degrees') if symbols[1] == '∘' else speak_power(upper)}"
         case "msub" | "munder" | "msubsup" | "munderover", [base, lower, *uppers]:
-            text = _("{base} sub {term},") if _is_term(lower) else _("{base} sub {term}, end sub,")
-            return " ".join([text.format(base=base, term=lower), *map(speak_power, uppers)])
+            return " ".join([_speak_subscript(base, lower), *map(speak_power, uppers)])
         case "mtable", rows:
-            return " ".join(
-                _("row {number}: {term};").format(number=n, term=row) for n, row in enumerate(rows, 1)
-            )
+            return _speak_table(rows)
         case "mtr", cells:
             return ", ".join(filter(None, cells))
         case "mphantom" | "annotation" | "annotation-xml", _parts:
             return ""
     text = unescape(element.text or "")
     return speak_prose(text) if tag == "mtext" else f"{_speak_token(text)} {whole}"
+
+
+def _speak_fraction(top: str, bottom: str, *, has_bar: bool) -> str:
+    if not has_bar:
+        text = _("{top} choose {bottom}")
+    elif _is_term(top) and _is_term(bottom):
+        text = _("the fraction {top} over {bottom},")
+    else:
+        text = _("the fraction with numerator {top}, and denominator {bottom}, end fraction,")
+    return text.format(top=top, bottom=bottom)
+
+
+def _speak_square_root(term: str) -> str:
+    text = _("the square root of {term},") if _is_term(term) else _("the square root of {term}, end root,")
+    return text.format(term=term)
+
+
+def _speak_root(term: str, degree: str) -> str:
+    if degree == "3":
+        return _("the cube root of {term}, end root,").format(term=term)
+    return _("root {degree} of {term}, end root,").format(term=term, degree=degree)
+
+
+def _speak_subscript(base: str, term: str) -> str:
+    text = _("{base} sub {term},") if _is_term(term) else _("{base} sub {term}, end sub,")
+    return text.format(base=base, term=term)
+
+
+def _speak_table(rows: list[str]) -> str:
+    text = _("row {number}: {term};")
+    return " ".join(text.format(number=number, term=row) for number, row in enumerate(rows, 1))
 
 
 def _speak_token(text: str) -> str:
