@@ -5,7 +5,9 @@ import json
 import math
 import sys
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import closing, suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -93,31 +95,68 @@ def _own_versions(files: ProgramFiles, modules: list[CodeTest]) -> dict[str, boo
     }
 
 
-def _resolve_modules(imported: ImportedTests, folders: list[Path]) -> list[CodeTest]:
-    """Tell helpers from model solutions, which are the modules that most students wrote themselves."""
+@dataclass(slots=True)
+class _SubmissionSurvey:
+    """What the submissions say about the modules that could be helpers or model solutions.
+
+    Attributes:
+        programs: The number of submissions that have a program.
+        owners: How many submissions have each module.
+        authors: How many of those have a version that differs.
+        has_subject: A submission has a file that the tests use and do not supply.
+    """
+
+    programs: int = 0
+    owners: Counter[str] = field(default_factory=Counter)
+    authors: Counter[str] = field(default_factory=Counter)
+    has_subject: bool = False
+
+
+def _survey_submissions(
+    folders: list[Path], modules: list[CodeTest], unsupplied: list[str]
+) -> _SubmissionSurvey:
+    survey = _SubmissionSurvey()
+    for folder in folders:
+        with suppress(ProgramFilesError, OSError):  # reported when it is graded
+            files = read_program(folder)
+            survey.programs += any(map(is_program, files))
+            survey.has_subject |= any(find_script(files, path) for path in unsupplied)
+            versions = _own_versions(files, modules)
+            survey.owners.update(versions.keys())
+            survey.authors.update(name for name, differs in versions.items() if differs)
+    return survey
+
+
+def _find_model_solutions(imported: ImportedTests, folders: list[Path]) -> set[str]:
+    """Tell model solutions from helpers: they are the modules that most students wrote themselves."""
     modules = [case for case in imported.cases if case.name in imported.ambiguous]
-    authors: Counter[str] = Counter()
-    owners: Counter[str] = Counter()
+    helpers = {case.name for case in modules if case.kind is CaseKind.SUPPORT}
     source = "\n".join(case.source for case in imported.cases if case.kind is CaseKind.UNIT)
     wanted = referenced_paths(source)
     supplied = imported.ambiguous | {
         case.name for case in imported.cases if case.kind is not CaseKind.SOLUTION
     }
-    outside = [path for path in wanted if not find_script(supplied, path)]
-    programs, has_subject = 0, bool(absent_modules(source, supplied))
-    for folder in folders if modules else ():
-        with suppress(ProgramFilesError, OSError):  # reported when it is graded
-            files = read_program(folder)
-            programs += any(map(is_program, files))
-            has_subject |= any(find_script(files, path) for path in outside)
-            versions = _own_versions(files, modules)
-            owners.update(versions.keys())
-            authors.update(name for name, differs in versions.items() if differs)
-    helpers = {case.name for case in modules if case.kind is CaseKind.SUPPORT}
-    solutions = {name for name, count in authors.items() if 2 * count >= programs + (name in helpers)}
-    if not (solutions or has_subject):  # the tests must test something
-        tested = {find_script(imported.ambiguous - helpers, path) or "" for path in wanted}
-        solutions = {name for name in tested if name and (authors or owners or Counter(tested))[name]}
+    unsupplied = [path for path in wanted if not find_script(supplied, path)]
+    survey = _survey_submissions(folders if modules else [], modules, unsupplied)
+    solutions = {
+        name for name, count in survey.authors.items() if 2 * count >= survey.programs + (name in helpers)
+    }
+    if solutions or survey.has_subject or absent_modules(source, supplied):
+        return solutions
+    # The tests must test something.
+    return _find_tested_modules(imported.ambiguous - helpers, wanted, survey)
+
+
+def _find_tested_modules(candidates: set[str], wanted: Iterable[str], survey: _SubmissionSurvey) -> set[str]:
+    """Return the candidates that the tests use. If students changed or have any modules, only those count."""
+    tested = {name for path in wanted if (name := find_script(candidates, path))}
+    submitted = survey.authors or survey.owners
+    return tested & submitted.keys() if submitted else tested
+
+
+def _resolve_modules(imported: ImportedTests, folders: list[Path]) -> list[CodeTest]:
+    """Return the cases, with each ambiguous module as either a model solution or a support file."""
+    solutions = _find_model_solutions(imported, folders)
     for name in sorted(solutions):
         _note(_("{name} in TESTS is taken for the model solution.").format(name=name))
     kinds = dict.fromkeys(imported.ambiguous, CaseKind.SUPPORT) | dict.fromkeys(solutions, CaseKind.SOLUTION)
@@ -140,9 +179,8 @@ def _summarize(results: list[CaseResult], suite: CodeTestSuite) -> str:
     counts = Counter(result.status for result in results)
     maximum = sum(case.points for case in suite.cases)
     points = "..".join(f"{bound / 100:g}" for bound in dict.fromkeys(score_range(results, maximum)))
-    return (
-        ", ".join(f"{count} {status}" for status, count in counts.items()) + f" ({points}/{maximum / 100:g})"
-    )
+    statuses = ", ".join(f"{count} {status}" for status, count in counts.items())
+    return f"{statuses} ({points}/{maximum / 100:g})"
 
 
 def _note_reviews(student: str, results: list[CaseResult]) -> None:
@@ -152,9 +190,9 @@ def _note_reviews(student: str, results: list[CaseResult]) -> None:
             _note(text.format(student=student, test=result.name, reason=result.message.partition("\n")[0]))
 
 
-def _grade(options: argparse.Namespace) -> None:
-    options.tests.stat()
-    imported = read_tests([options.tests], options.script)
+def _import_tests(path: Path, script: str) -> ImportedTests:
+    path.stat()
+    imported = read_tests([path], script)
     for name, reason in imported.skipped.items():
         _note(_("Ignored {name}: {reason}").format(name=name, reason=reason))
     for name, note in imported.notes.items():
@@ -162,11 +200,38 @@ def _grade(options: argparse.Namespace) -> None:
             _note(f"{name}: {note}")
     if not any(case.is_scored for case in imported.cases):
         hint = _("Add NAME.in and NAME.out pairs, or Python test files.")
-        raise ProgramFilesError(_("There are no tests."), location=str(options.tests), hint=hint)
-    folders = [path for path in _entries(options.submissions) if path.is_dir()]
+        raise ProgramFilesError(_("There are no tests."), location=str(path), hint=hint)
+    return imported
+
+
+def _find_submissions(parent: Path) -> list[Path]:
+    folders = [path for path in _entries(parent) if path.is_dir()]
     if not folders:
         hint = _("Put each student's files in a folder of their own.")
-        raise ProgramFilesError(_("There are no submissions."), location=str(options.submissions), hint=hint)
+        raise ProgramFilesError(_("There are no submissions."), location=str(parent), hint=hint)
+    return folders
+
+
+def _grade_submission(
+    autograder: Autograder, student: str, folder: Path, helpers: list[CodeTest]
+) -> list[CaseResult]:
+    try:
+        files = read_program(folder)
+        for module, differs in _own_versions(files, helpers).items():
+            if differs:
+                text = _("{student}: {name} from TESTS replaces theirs. If it is a model solution, move it.")
+                _note(text.format(student=student, name=module))
+        results = autograder.grade(files)
+        _note_reviews(student, results)
+    except (ProgramFilesError, OSError) as error:
+        _note(f"{student}: {error}")
+        results = autograder.skip(str(error))
+    return results
+
+
+def _grade(options: argparse.Namespace) -> None:
+    imported = _import_tests(options.tests, options.script)
+    folders = _find_submissions(options.submissions)
     if options.json:
         options.json.open("a").close()  # fail before the work
     suite = _build_suite(imported, folders, options)
@@ -180,20 +245,9 @@ def _grade(options: argparse.Namespace) -> None:
             _note(describe_model_failures(failures))
         autograder = Autograder(sandbox, suite)
         for folder in folders:
-            name = folder.name.encode(errors="replace").decode()
-            try:
-                files = read_program(folder)
-                for module in (key for key, differs in _own_versions(files, helpers).items() if differs):
-                    text = _(
-                        "{student}: {name} from TESTS replaces theirs. If it is a model solution, move it."
-                    )
-                    _note(text.format(student=name, name=module))
-                results = autograder.grade(files)
-                _note_reviews(name, results)
-            except (ProgramFilesError, OSError) as error:
-                _note(f"{name}: {error}")
-                results = autograder.skip(str(error))
+            student = folder.name.encode(errors="replace").decode()
+            results = _grade_submission(autograder, student, folder, helpers)
             report[folder.name] = {result.name: result.status for result in results}
-            print(f"{name}: {_summarize(results, suite)}", flush=True)
+            print(f"{student}: {_summarize(results, suite)}", flush=True)
     if options.json:
         options.json.write_text(json.dumps(report, indent=2) + "\n", "utf-8")

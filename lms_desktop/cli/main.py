@@ -59,7 +59,7 @@ def _import_asyncio_without_ssl() -> None:
         del sys.modules["ssl"]
 
 
-def _dispatch(arguments: list[str]) -> int:
+def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcommand
     match arguments:
         case ["node", *rest]:
             _import_asyncio_without_ssl()
@@ -111,7 +111,7 @@ def _dispatch(arguments: list[str]) -> int:
     return _run_app(arguments)
 
 
-def _dispatch_internal(arguments: list[str]) -> int | None:
+def _dispatch_internal(arguments: list[str]) -> int | None:  # noqa: C901 - one case per subcommand
     """Run a subcommand that only programs call, or return None if the arguments name none."""
     match arguments:
         case ["tutor", "worker", *rest]:

@@ -71,7 +71,9 @@ from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.wire import InvalidDataError, WireError, decode
 
 ATTACHMENT = "receipt.lms"
-EXIT_VALID, EXIT_INVALID, EXIT_UNVERIFIABLE = 0, 1, 2
+EXIT_VALID = 0
+EXIT_INVALID = 1
+EXIT_UNVERIFIABLE = 2
 MAX_RECEIPT_BYTES = 32 << 20
 RESPONSE_TIMEOUT_S = 5.0
 
@@ -94,6 +96,10 @@ class ReceiptContext:
     clocks: Sequence[ClockCorrectionRow]
     version: SubmissionRow | None
 
+    def name_of(self, number: int) -> str:
+        """Return the name of a person or a machine, or the ID if the ledger does not know it."""
+        return self.names.get(number, _("ID {number}").format(number=number))
+
 
 @dataclass(frozen=True, slots=True)
 class _ArrivalReport:
@@ -108,9 +114,11 @@ def main(argv: Sequence[str]) -> int:
     arguments = _parse_arguments(argv)
     data = arguments.data or config.machine_data_dir()
     try:
-        if REPORT_MARKER in (content := _read_file(arguments.receipt)):
+        content = _read_file(arguments.receipt)
+        if REPORT_MARKER in content:
             return _verify_grade_report(content, data)
-        if (arrival := _parse_arrival(content)) is not None:
+        arrival = _parse_arrival(content)
+        if arrival is not None:
             return _verify_arrival(arrival, data, arguments.file)
         receipt = read_receipt(arguments.receipt)
         ledger = _read_ledger(data, partial(_query_context, receipt.signed))
@@ -263,14 +271,13 @@ async def _check_arrival(
     receipt: ArrivalReceipt, ledger: "_NodeLedger | _OfflineLedger", complete: bool
 ) -> _ArrivalReport | None:
     """Look up an arrival receipt in the ledger. Return None for a forgery."""
-
-    async def is_signed(record: SignedRecord, scope: bytes, signer: int) -> bool:
-        return any(record.verify(scope, key.public) for key in await ledger.query(list_signing_keys, signer))
-
-    if not (schools := await ledger.query(get_school)):
+    schools = await ledger.query(get_school)
+    if not schools:
         raise UnverifiableError(_("This computer has no school data yet."))
-    cluster_id, zone = schools[0].cluster_id, schools[0].zone
-    envelope, proof = Envelope.parse(receipt.envelope), ArrivalProof.parse(receipt.proof)
+    cluster_id = schools[0].cluster_id
+    zone = schools[0].zone
+    envelope = Envelope.parse(receipt.envelope)
+    proof = ArrivalProof.parse(receipt.proof)
     keys = [row.public for row in await ledger.query(list_signing_keys, envelope.author)]
     if not keys and not complete and receipt.cluster_id == cluster_id:
         raise UnverifiableError(
@@ -280,37 +287,64 @@ async def _check_arrival(
     submission = parse_submission(envelope.raw)
     periods = await ledger.query(list_gateway_periods, proof.gateway)
     period = next((period for period in periods if period.covers(proof.time)), None)
-    if not (
-        submission is not None
-        and submission.remote
+    if submission is None or period is None or not await _is_genuine(receipt, submission, ledger, cluster_id):
+        return None
+    rejection = await _find_rejection(ledger, cluster_id, envelope)
+    version = None if rejection else await _find_version(ledger, envelope)
+    lines = [
+        _("Receipt {code}").format(code=receipt.code),
+        *await _describe_submission(ledger, envelope.author, submission.assignment),
+        _arrival_line(proof.time, zone),
+        *_file_lines(receipt.files),
+        "",
+    ]
+    if not rejection:
+        lines += _acceptance_notes(version, zone)
+    is_time_confirmed = version is not None and version.timestamp == proof.time
+    if not is_time_confirmed and (period.until is not None or not period.active):
+        lines.append(_("The signer is no longer the gateway. Whoever has it now could backdate a receipt."))
+    return _ArrivalReport([*lines, _describe_source(complete=complete)], rejection)
+
+
+async def _is_genuine(
+    receipt: ArrivalReceipt, submission: Submission, ledger: "_NodeLedger | _OfflineLedger", cluster_id: bytes
+) -> bool:
+    """Return whether the parts of an arrival receipt agree, and the author and the gateway signed them."""
+
+    async def is_signed(record: SignedRecord, scope: bytes, signer: int) -> bool:
+        return any(record.verify(scope, key.public) for key in await ledger.query(list_signing_keys, signer))
+
+    envelope = Envelope.parse(receipt.envelope)
+    proof = ArrivalProof.parse(receipt.proof)
+    return (
+        submission.remote
         and receipt.cluster_id == cluster_id
         and proof.time < deadlines.NO_DUE_DATE
         and (not receipt.files or submission.file_commitment == file_commitment(receipt.nonce, receipt.files))
         and await is_signed(envelope, cluster_id, envelope.author)
         and await is_signed(proof, cluster_id + envelope_hash(envelope.raw), proof.gateway)
-        and period is not None
-    ):
-        return None
-    rejection = await _find_rejection(ledger, cluster_id, envelope)
-    version = None if rejection else await _find_version(ledger, envelope)
-    counted = None if version is None else version.timestamp
-    lines = [_("Receipt {code}").format(code=receipt.code)]
-    for person in await ledger.query(get_person, envelope.author):
+    )
+
+
+async def _describe_submission(
+    ledger: "_NodeLedger | _OfflineLedger", author: int, assignment: int
+) -> list[str]:
+    lines = []
+    for person in await ledger.query(get_person, author):
         lines.append(_("  Submitted by  {name}").format(name=person.name))
-    for assignment in await ledger.query(get_assignment, submission.assignment):
-        lines.append(_("  Assignment    {title}").format(title=assignment.content.title))
-    lines += [_arrival_line(proof.time, zone), *_file_lines(receipt.files), ""]
-    if version is not None:
+    for row in await ledger.query(get_assignment, assignment):
+        lines.append(_("  Assignment    {title}").format(title=row.content.title))
+    return lines
+
+
+def _acceptance_notes(version: SubmissionRow | None, zone: str) -> Iterator[str]:
+    """Say whether the ledger has a submission that was not rejected."""
+    if version is None:
+        yield _("The school has not accepted this submission yet. It is waiting to sync, or was lost.")
+    else:
         text = _("The school's records have this submission, dated {time}.")
-        lines.append(text.format(time=deadlines.format_time_with_zone(version.timestamp, zone)))
-        lines += _version_notes(version)
-    elif not rejection:
-        lines.append(
-            _("The school has not accepted this submission yet. It is waiting to sync, or was lost.")
-        )
-    if counted != proof.time and (period.until is not None or not period.active):
-        lines.append(_("The signer is no longer the gateway. Whoever has it now could backdate a receipt."))
-    return _ArrivalReport([*lines, _describe_source(complete=complete)], rejection)
+        yield text.format(time=deadlines.format_time_with_zone(version.timestamp, zone))
+        yield from _version_notes(version)
 
 
 async def _find_rejection(
@@ -568,64 +602,73 @@ def _report(
 ) -> Iterator[str]:
     """Yield the lines of the report. `matched_name` is None without `--file`, and "" on a mismatch."""
     receipt = file_receipt.signed
-
-    def name(number: int) -> str:
-        return ledger.names.get(number, _("ID {number}").format(number=number))
-
     yield _("Receipt {code}").format(code=receipt.code)
-    with contextlib.suppress(InvalidDataError):
-        author = name(Envelope.parse(receipt.envelope).author)
-        if student := collected_from(receipt):
-            yield _("  Student       {name}").format(name=name(student))
-            yield _("  Collected by  {name}").format(name=author)
-        else:
-            yield _("  Submitted by  {name}").format(name=author)
-    with contextlib.suppress(ValueError, OverflowError):
-        accepted = _corrected_timestamp(receipt, ledger.clocks)
-        yield _("  Accepted      {time}").format(time=deadlines.format_time_with_zone(accepted, ledger.zone))
-        if accepted != receipt.timestamp:
-            signed = deadlines.format_time_with_zone(receipt.timestamp, ledger.zone)
-            yield _("                (recorded as {time}, before the clock was corrected)").format(
-                time=signed
-            )
-        if receipt.arrived is not None:
-            yield _arrival_line(min(receipt.arrived, accepted), ledger.zone)
+    yield from _author_lines(receipt, ledger)
+    yield from _time_lines(receipt, ledger)
     yield from _file_lines(file_receipt.files)
-    yield _("  Signed by     {name}").format(name=name(receipt.signer))
+    yield _("  Signed by     {name}").format(name=ledger.name_of(receipt.signer))
     if checked.storage_nodes:
-        yield _("  Stored on     {names}").format(names=", ".join(map(name, checked.storage_nodes)))
+        yield _("  Stored on     {names}").format(names=", ".join(map(ledger.name_of, checked.storage_nodes)))
     yield ""
-    marks = {True: _("PASS"), False: _("FAIL"), None: "?"}
-    for statement in checked.checks:
-        mark = marks[statement.passed]
-        yield f"  {mark:<5}  {_(statement.template).format(**statement.params)}"
-    yield f"  {marks[ledger.facts.complete or None]:<5}  {_describe_source(complete=ledger.facts.complete)}"
-    if matched_name is not None:
-        message = (
-            _("This file was submitted as “{name}”.")
-            if matched_name
-            else _("This file does not match any submitted file.")
-        )
-        yield f"  {marks[bool(matched_name)]:<5}  {message.format(name=matched_name)}"
+    yield from _check_lines(checked, matched_name, complete=ledger.facts.complete)
     yield ""
     entry = ledger.facts.entry
     if ledger.version is not None:
         yield from _version_notes(ledger.version)
     elif entry is not None and entry.code and entry.envelope == envelope_hash(receipt.envelope):
         yield _describe_rejection(entry.code)
-    if checked.state is ReceiptState.INVALID:
-        yield _("This receipt is INVALID.")
-    elif checked.state is ReceiptState.LOST:
-        yield _(
+    yield _verdict(checked.state, matched_name)
+
+
+def _author_lines(receipt: Receipt, ledger: ReceiptContext) -> Iterator[str]:
+    with contextlib.suppress(InvalidDataError):
+        author = ledger.name_of(Envelope.parse(receipt.envelope).author)
+        if student := collected_from(receipt):
+            yield _("  Student       {name}").format(name=ledger.name_of(student))
+            yield _("  Collected by  {name}").format(name=author)
+        else:
+            yield _("  Submitted by  {name}").format(name=author)
+
+
+def _time_lines(receipt: Receipt, ledger: ReceiptContext) -> Iterator[str]:
+    with contextlib.suppress(ValueError, OverflowError):
+        accepted = _corrected_timestamp(receipt, ledger.clocks)
+        yield _("  Accepted      {time}").format(time=deadlines.format_time_with_zone(accepted, ledger.zone))
+        if accepted != receipt.timestamp:
+            text = _("                (recorded as {time}, before the clock was corrected)")
+            yield text.format(time=deadlines.format_time_with_zone(receipt.timestamp, ledger.zone))
+        if receipt.arrived is not None:
+            yield _arrival_line(min(receipt.arrived, accepted), ledger.zone)
+
+
+def _check_lines(checked: ReceiptVerification, matched_name: str | None, *, complete: bool) -> Iterator[str]:
+    marks = {True: _("PASS"), False: _("FAIL"), None: "?"}
+
+    def line(passed: bool | None, text: str) -> str:
+        return f"  {marks[passed]:<5}  {text}"
+
+    for check in checked.checks:
+        yield line(check.passed, _(check.template).format(**check.params))
+    yield line(complete or None, _describe_source(complete=complete))
+    if matched_name:
+        yield line(True, _("This file was submitted as “{name}”.").format(name=matched_name))
+    elif matched_name is not None:
+        yield line(False, _("This file does not match any submitted file."))
+
+
+def _verdict(state: ReceiptState, matched_name: str | None) -> str:
+    if state is ReceiptState.INVALID:
+        return _("This receipt is INVALID.")
+    if state is ReceiptState.LOST:
+        return _(
             "This receipt is valid, but the submission was lost. The school should accept it as proof "
             "of submission."
         )
-    elif matched_name == "":
-        yield _("This receipt is valid, but does not match the file.")
-    elif checked.state is ReceiptState.DURABLE:
-        yield _("This receipt is valid. The submission is safely stored.")
-    else:
-        yield _("This receipt is valid. The submission was accepted.")
+    if matched_name == "":
+        return _("This receipt is valid, but does not match the file.")
+    if state is ReceiptState.DURABLE:
+        return _("This receipt is valid. The submission is safely stored.")
+    return _("This receipt is valid. The submission was accepted.")
 
 
 def _arrival_line(time: int, zone: str) -> str:
