@@ -14,6 +14,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.widgets.common import (
     ElidedLabel,
     FillScrollArea,
@@ -23,6 +24,8 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table
 from tests.views.barrier import wait_for_layout
 from tests.views.clipping import find_clipped_text, find_sideways_scrolling
@@ -109,11 +112,29 @@ def test_elided_label_needs_a_tooltip(place) -> None:
     assert len(find_clipped_text(window)) == 1
 
 
+def test_drop_down_may_be_elided_only_on_purpose(place) -> None:
+    box = DropDown("sample", "Sample")
+    box.addItem(TEXT)
+    window = place(box, 110, 40)
+    assert len(find_clipped_text(window)) == 1
+    box.elide_to(8)
+    assert find_clipped_text(window) == []
+    assert box.toolTip() == TEXT
+
+
 @pytest.mark.parametrize("kind", [FillScrollArea, ScrollPage])
 def test_page_that_is_too_wide_is_reported(place, kind: type[QWidget]) -> None:
     page = kind(wrap_layout(vbox(label(TEXT))))
     assert len(find_sideways_scrolling(place(page, 150, 200))) == 1
     assert find_sideways_scrolling(place(page, 600, 200)) == []
+
+
+def test_dialog_that_opens_with_a_scroll_bar_keeps_its_text_beside_it(place, run: Runner) -> None:
+    window = place(QWidget(), 10, 10)
+    dialog = ShortcutsDialog(window, Notifier(window), ())
+    dialog.open()
+    run(wait_for_layout())
+    assert find_clipped_text(dialog) == []
 
 
 def test_table_may_scroll_by_itself(place) -> None:

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QCoreApplication, QSize
+from PySide6.QtCore import QCoreApplication, QEvent, QSize
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QDialog, QWidget
+from PySide6.QtWidgets import QAbstractScrollArea, QDialog, QWidget
 
 from lms_desktop.client.session import Role
 from lms_desktop.demo.school import DemoSchool
@@ -102,10 +102,12 @@ class LaptopInspector(Inspector):
             self._deliver_resize(dialog)
 
     def _deliver_resize(self, window: QWidget) -> None:
-        """Qt would send the event only once the event loop runs again."""
+        """Do what the event loop would, without running the app's tasks in the middle of a scene."""
         QCoreApplication.sendEvent(window, QResizeEvent(window.size(), QSize()))
         for _pass in range(LAYOUT_DEPTH):  # Content that rewraps asks for further layouts.
             apply_layouts()
+            for area in window.findChildren(QAbstractScrollArea):  # They queue updates of their scroll bars.
+                QCoreApplication.sendPostedEvents(area, QEvent.Type.MetaCall)
 
 
 class ElisionInspector(Inspector):

@@ -190,9 +190,9 @@ class StaffDialog(FormDialog):
                 wrap=True,
             ),
             self.choices,
-            self._note,
             self._recovery_key_field,
         )
+        self.add_status(self._note)
         self.submit_button.setEnabled(False)
         self.tasks.start(self._load(), on_error=self.show_error)
         FormAutosave(self, context, str(course))
@@ -282,8 +282,8 @@ class GroupDialog(FormDialog):
                 vbox(label(_("Teaching assistants"), "strong"), self.assistants, gap=4),
                 gap=24,
             ),
-            self._note,
         )
+        self.add_status(self._note)
         titles = {entry.group: entry.title for entry in course.groups}
         group_id = group.group if group else -1
         self.students.set_choices(

@@ -357,6 +357,7 @@ class PagePickerDialog(Dialog):
         self._on_pick = on_pick
         self._choices: list[_Choice] = []
         self.document = DropDown("page_picker.document", _("Document"))
+        self.document.elide_to(20)
         self.document.currentIndexChanged.connect(lambda _: self._on_document())
         self.page = named(QSpinBox(), "page_picker.page", _("Page"))
         self.page.setMinimumWidth(90)

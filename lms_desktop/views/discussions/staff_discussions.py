@@ -53,7 +53,7 @@ class StaffDiscussionsPage(ThreadPage):
             self.state.addItem(_(text), state)
         self.course = DropDown("staff_questions.course", _("Filter by course"))
         self.course.addItem(_("All courses"), None)
-        self.course.setMinimumContentsLength(12)
+        self.course.elide_to(12)
         for box in (self.state, self.course):
             box.currentIndexChanged.connect(lambda _: self._filter())
         self._count_label = label("", "muted")

@@ -54,7 +54,7 @@ class SubmissionHistoryPage(Page):
         zone = context.zone
         self.course = DropDown("my_submissions.course", _("Filter by course"))
         self.course.addItem(_("All courses"), None)
-        self.course.setMinimumContentsLength(14)
+        self.course.elide_to(14)
         self.course.currentIndexChanged.connect(self._filter)
         export = button(
             _("E&xport list ..."),

@@ -234,7 +234,7 @@ class _ConversationsTab(QWidget):
         )
         for box, all_text in ((self.student, _("All students")), (self.assignment, _("All topics"))):
             box.addItem(all_text, None)
-            box.setMinimumContentsLength(10)
+            box.elide_to(10)
             box.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
             box.currentIndexChanged.connect(lambda _: self._filter())
         self.declined.toggled.connect(lambda _: self._filter())

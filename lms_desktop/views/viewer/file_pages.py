@@ -206,8 +206,7 @@ class FileChooser(DropDown):
     def __init__(self, object_name: str) -> None:
         super().__init__(object_name, _("File"))
         self.format_name: Callable[[str], str] = str
-        self.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
-        self.setMinimumContentsLength(12)
+        self.elide_to(12)
         self.activated.connect(lambda number: self.chosen.emit(self.itemData(number)))
         self.hide()
 

@@ -11,7 +11,7 @@ from html import escape
 from typing import Any, TypeVar
 
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer
-from PySide6.QtGui import QAction, QFont, QKeySequence, QResizeEvent, QShortcut
+from PySide6.QtGui import QAction, QFont, QKeySequence, QResizeEvent, QShortcut, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
     QBoxLayout,
@@ -466,6 +466,13 @@ class FramelessScrollArea(QScrollArea):
         self.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setWidget(inner)
         inner.setAutoFillBackground(False)
+
+    def showEvent(self, event: QShowEvent) -> None:
+        """Lay out again: if a scroll bar narrows the content as it is first shown, Qt loses that resize."""
+        super().showEvent(event)
+        layout = self.widget().layout()
+        if layout is not None and layout.geometry().size() != self.widget().size():
+            layout.update()
 
 
 class ScrollPage(FramelessScrollArea):

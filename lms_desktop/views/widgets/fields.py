@@ -7,12 +7,32 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from PySide6.QtCore import QPoint, Qt, QTimeZone, Signal
-from PySide6.QtGui import QDragEnterEvent, QDragLeaveEvent, QDropEvent, QKeyEvent, QResizeEvent
-from PySide6.QtWidgets import QComboBox, QCompleter, QFrame, QLabel, QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtGui import QDragEnterEvent, QDragLeaveEvent, QDropEvent, QKeyEvent, QPaintEvent, QResizeEvent
+from PySide6.QtWidgets import (
+    QComboBox,
+    QCompleter,
+    QFrame,
+    QLabel,
+    QLineEdit,
+    QPlainTextEdit,
+    QStyle,
+    QStyleOptionComboBox,
+    QStylePainter,
+    QWidget,
+)
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines
-from lms_desktop.views.widgets.common import button, hbox, label, named, reserve_space, restyle, vbox
+from lms_desktop.views.widgets.common import (
+    button,
+    hbox,
+    label,
+    named,
+    plain_tooltip,
+    reserve_space,
+    restyle,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import choose_file, choose_files
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
@@ -103,6 +123,28 @@ class DropDown(QComboBox):
             self.addItem(text, data)
         self.setCurrentIndex(max(self.findData(selected), 0))
         self.blockSignals(False)
+
+    def elide_to(self, characters: int) -> None:
+        """Let the box shrink to about this length, for names that users chose. The tooltip has the name."""
+        self.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
+        self.setMinimumContentsLength(characters)
+        self.currentTextChanged.connect(lambda text: self.setToolTip(plain_tooltip(text)))
+        self.setToolTip(plain_tooltip(self.currentText()))
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        """End a choice that does not fit with an ellipsis. Qt would cut it in the middle of a letter."""
+        option = QStyleOptionComboBox()
+        self.initStyleOption(option)
+        control = QStyle.ComplexControl.CC_ComboBox
+        field = self.style().subControlRect(control, option, QStyle.SubControl.SC_ComboBoxEditField, self)
+        text = self.fontMetrics().elidedText(option.currentText, Qt.TextElideMode.ElideRight, field.width())
+        if text == option.currentText or self.isEditable():
+            super().paintEvent(event)
+            return
+        option.currentText = text
+        with QStylePainter(self) as painter:
+            painter.drawComplexControl(control, option)
+            painter.drawControl(QStyle.ControlElement.CE_ComboBoxLabel, option)
 
     def showPopup(self) -> None:
         view, screen = self.view(), self.screen().availableGeometry()

@@ -417,6 +417,7 @@ class Table(QTableView, Generic[Row]):
         column = self.rows.columns[number]
         is_prose = column.tone is None and not column.right
         limit = (column.width or MIN_STRETCH_WIDTH) if is_prose else MAX_PREFERRED_WIDTH
+        limit = min(limit, self.viewport().width())  # Scrolling would not show any more of the column.
         return max(min(needed, limit), self.title_width(number), self.horizontalHeader().minimumSectionSize())
 
     def title_width(self, number: int) -> int:

@@ -112,8 +112,7 @@ class QuestionBrowser(QWidget):
 
 def category_drop_down(object_name: str, bank: ItemBank) -> DropDown:
     box = DropDown(object_name, _("Category"))
-    box.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
-    box.setMinimumContentsLength(18)
+    box.elide_to(18)
     box.addItem(_("All categories"), "")
     box.replace_items((path, path) for path in bank.categories)
     return box
