@@ -366,9 +366,9 @@ def test_grading_form_shows_sync_state_and_clears_fixed_error(open_app: OpenApp)
     omar.page.move_selection(-1)
     omar.type("grading.points", "7")
     assert not omar.window.toasts.open_toasts()
-    assert "Your changes are kept on this computer" in omar.visible_text()
+    assert "Draft saved on this computer" in omar.visible_text()
     omar.page.on_leave()  # sends the draft
-    assert "Your changes are kept on this computer" in omar.visible_text()
+    assert "Draft saved on this computer" in omar.visible_text()
     omar.wait_for_text("Draft synced")
 
 
