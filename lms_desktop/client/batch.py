@@ -11,6 +11,8 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem
 from lms_desktop.school.schema import Command
 
+SETTLE_TIMEOUT_S = 300.0
+"""How long one step of an import or copy may take to commit, including the replication of its files."""
 _GRACE_S = 0.5  # time to collect outcomes that are already known after the deadline
 
 
@@ -115,3 +117,31 @@ def require_committed(sent: WriteResult) -> int:
     if sent.is_pending:
         raise offline_error()
     return sent.record_id
+
+
+async def wait_until_settled(session: Session, item: OutboxItem) -> OutboxItem:
+    """Return an item's state once it has an outcome, after `SETTLE_TIMEOUT_S`, or if there is no quorum."""
+    if item.state.is_settled or not (await session.status()).quorum:
+        return item
+    return await session.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=SETTLE_TIMEOUT_S)
+
+
+async def commit(session: Session, sent: WriteResult) -> int:
+    """Wait until a write has committed, and return its record ID.
+
+    Raises:
+        InvalidInputError: It is still in the outbox. See `wait_until_settled`.
+        CommandRejectedError: It was rejected.
+    """
+    item = await wait_until_settled(session, sent.item)
+    if item.state is ItemState.REJECTED:
+        raise rejection_error(item, item.label)
+    return require_committed(replace(sent, item=item))
+
+
+async def settle_outbox(session: Session) -> None:
+    """Wait until the ledger shows all of the user's writes on this computer, or raise `offline_error`."""
+    await require_online(session)
+    for item in await session.pending():
+        if not (await wait_until_settled(session, item)).state.is_settled:
+            raise offline_error()

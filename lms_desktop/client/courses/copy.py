@@ -2,84 +2,62 @@
 
 The copy has no students, and its creator is its instructor. Drafts stay drafts, solutions become drafts
 again, and items published during the term are scheduled for the same point in the new one. Dates shift by
-whole days in their own time zone, across daylight saving changes.
+whole days in their own time zone, across daylight saving changes. The old term's holidays are dropped.
 """
 
 import dataclasses
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import date, timedelta
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import BatchResult, wait_for_all
-from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.courses.dates import shift_by_days, shift_dates, shift_optional
-from lms_desktop.client.courses.drafts import (
-    Content,
-    Draft,
-    copy_as_draft,
-    get_solved_assignment,
-    list_drafts,
-)
-from lms_desktop.client.courses.placement import Placement
+from lms_desktop.assessment.grading_scheme import LatePolicy
+from lms_desktop.client.batch import commit, settle_outbox
+from lms_desktop.client.courses.announcements import list_announcements
+from lms_desktop.client.courses.copier import Copier, ItemCopy, UnfinishedCopy
+from lms_desktop.client.courses.course import get_course, list_courses, prepare_course
+from lms_desktop.client.courses.dates import shift_by_days, shift_dates
+from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
+from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
 from lms_desktop.client.courses.versions import list_revisions
-from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
     InvalidInputError,
     NodeRequestError,
 )
-from lms_desktop.client.records import LoadedRecord, load_copyable_records, save_record
-from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.client.records import LoadedRecord, load_copyable_records
+from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses import drafts as school_drafts
 from lms_desktop.school.courses.assignments import (
     Assignment,
-    AssignmentPublish,
     AssignmentRow,
     list_assignments,
 )
-from lms_desktop.school.courses.courses import Course, CourseCreate
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import (
     Material,
-    MaterialPublish,
     MaterialRow,
     Solutions,
     list_materials,
 )
-from lms_desktop.school.courses.plan import PlanEntryRow, PlanMove, list_plan_entries
-from lms_desktop.school.courses.sections import Section, SectionPublish, SectionRow, list_sections
+from lms_desktop.school.courses.plan import PlanEntryRow, list_plan_entries
+from lms_desktop.school.courses.sections import SectionRow, list_sections
+from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.comment_bank import BankComment
-from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.quizzes.bank import QuizDraft
-from lms_desktop.school.records import RecordContent, list_records
-from lms_desktop.school.schema import Command, remap_ids
-from lms_desktop.school.tutor.tutor import TutorConfigure, TutorSettingRow, list_stored_tutor_settings
+from lms_desktop.school.records import RecordContent, get_stable_id, list_records
+from lms_desktop.school.schema import remap_ids
+from lms_desktop.school.tutor.tutor import TutorSettingRow, list_stored_tutor_settings
 
 SETUP_WINDOW_MS = 24 * 3_600_000
 """Items published this soon after a course's first item are visible in the copy from the start."""
-
-
-@dataclass(frozen=True, slots=True)
-class Visibility:
-    """How an item enters the copy.
-
-    Attributes:
-        is_draft: Students do not see it at first.
-        publish_at: When the draft is published automatically, in ms UTC.
-        source: The original, if that is a draft.
-        plan_id: The original's plan ID. Keeping it keeps the item's position and the links to it.
-    """
-
-    is_draft: bool = False
-    publish_at: int | None = None
-    source: Draft[Content] | None = None
-    plan_id: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,12 +70,16 @@ class CopiedAssignment:
         stable_id: Stable id of the original assignment.
     """
 
-    content: Assignment
+    item: ItemCopy
     original_due_ms: int
     is_dst_adjusted: bool
     number: int
     stable_id: int
-    visibility: Visibility
+
+    @property
+    def content(self) -> Assignment:
+        assert isinstance(self.item.content, Assignment)
+        return self.item.content
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,21 +87,24 @@ class CopyPreview:
     """The contents of a planned course copy. Archived items are excluded.
 
     Attributes:
+        source: The original course's ID.
+        days: How much later the dates are.
+        contents: The sections, materials and draft announcements.
         tutor: Tutor settings by original assignment id. Key 0 holds the course default.
         unreadable_comments: Number of comment bank entries skipped because they cannot be decrypted.
         records: Rubrics and other records whose policy says that they are copied.
-        source: The original course's ID.
         order: The plan IDs of what is copied, in order.
     """
 
+    source: int
+    days: int
     content: Course
-    contents: tuple[tuple[Content, Visibility], ...]
+    contents: tuple[ItemCopy, ...]
     assignments: tuple[CopiedAssignment, ...]
     tutor: dict[int, TutorSettingRow]
     unreadable_comments: int
-    records: tuple[LoadedRecord[RecordContent], ...] = ()
-    source: int | None = None
-    order: tuple[int, ...] = ()
+    records: tuple[LoadedRecord[RecordContent], ...]
+    order: tuple[int, ...]
 
     @property
     def comments(self) -> tuple[BankComment, ...]:
@@ -129,13 +114,13 @@ class CopyPreview:
     @property
     def materials(self) -> tuple[Material, ...]:
         """The materials, excluding section headings."""
-        return tuple(content for content, _visibility in self.contents if isinstance(content, Material))
+        return tuple(item.content for item in self.contents if isinstance(item.content, Material))
 
     @property
     def draft_count(self) -> int:
         """The number of items that start as drafts, scheduled or not."""
-        assignments = sum(assignment.visibility.is_draft for assignment in self.assignments)
-        return assignments + sum(visibility.is_draft for _content, visibility in self.contents)
+        items = [*self.contents, *(assignment.item for assignment in self.assignments)]
+        return sum(item.is_draft for item in items)
 
 
 async def preview_copy(
@@ -157,75 +142,144 @@ async def preview_copy(
     comment_rows = await session.query(list_records, BankComment.TYPE, session.person.number, course)
     entries = await session.query(list_plan_entries, course)
     sections = await session.query(list_sections, course)
-    published = _publication_times(entries, sections, materials, assignments)
-    plan_ids = {entry.record: entry.plan_id for entry in entries}
     records = await load_course_records(session, course, assignments)
+    drafts = await list_drafts(session, course=course)
+    tutor_settings = await session.query(list_stored_tutor_settings, course)
     now = await session.now_ms()
-    start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
-    offset = timedelta(days=days)
 
-    def shift(timestamp: int | None) -> int | None:
-        return shift_optional(timestamp, offset, session.zone)
-
-    def shift_record(record: LoadedRecord[RecordContent]) -> LoadedRecord[RecordContent]:
-        if isinstance(quiz := record.content, QuizDraft):
-            return LoadedRecord(record.row, shift_dates(replace(quiz, students=()), offset, session.zone))
-        return record
-
-    def get_visibility(row: MaterialRow | AssignmentRow | SectionRow, record: int) -> Visibility:
-        plan_id = plan_ids.get(record)
-        if get_solved_assignment(row.content) is not None:
-            return Visibility(is_draft=True, plan_id=plan_id)
-        publish_at = shift_by_days(published[record], days, session.zone)[0]
-        if setup_ms is None or published[record] <= start + setup_ms:
-            return Visibility(plan_id=plan_id)
-        return Visibility(True, publish_at if publish_at > now else None, plan_id=plan_id)
-
-    def copy_assignment(
-        content: Assignment, number: int, stable_id: int, visibility: Visibility
-    ) -> CopiedAssignment:
-        shifted = shift_dates(content, offset, content.zone)
-        _due, is_dst_adjusted = shift_by_days(content.due, days, content.zone)
-        return CopiedAssignment(shifted, content.due, is_dst_adjusted, number, stable_id, visibility)
-
-    copied = [
-        copy_assignment(row.content, row.assignment, row.stable_id, get_visibility(row, row.assignment))
-        for row in assignments
-        if not row.archived and row.quiz is None  # Quizzes are copied unpublished, with the question bank.
-    ]
-    contents: list[tuple[Content, Visibility]] = [
-        *((row.content, get_visibility(row, row.section)) for row in sections),
-        *((row.content, get_visibility(row, row.material)) for row in materials if not row.archived),
-    ]
-    for draft in await list_drafts(session, course=course):
-        if draft.is_quiz:
-            continue
-        publish_at = None if get_solved_assignment(draft.content) else shift(draft.row.scheduled_at)
-        hidden = Visibility(
-            True,
-            publish_at if publish_at is not None and publish_at > now else None,
-            draft,
-            plan_ids.get(draft.number),
-        )
-        if isinstance(draft.content, Assignment):
-            copied.append(copy_assignment(draft.content, draft.number, draft.row.stable_id, hidden))
-        else:
-            contents.append((draft.content, hidden))
-    tutor = {
-        row.assignment: replace(row, starts=shift(row.starts), ends=shift(row.ends))
-        for row in await session.query(list_stored_tutor_settings, course)
-    }
-    quizzes = {record.row.slot for record in records if isinstance(record.content, QuizDraft)}
-    return CopyPreview(
-        original.content,
-        tuple(contents),
-        tuple(copied),
-        tutor,
-        len({row.item for row in comment_rows} - {record.row.item for record in records}),
-        tuple(map(shift_record, records)),
-        course,
-        tuple(entry.plan_id for entry in entries if entry.record or entry.plan_id in quizzes),
+    term = _NewTerm(
+        days=days,
+        zone=session.zone,
+        now=now,
+        old_start=min([now, *(row.published for row in materials), *(row.published for row in assignments)]),
+        setup_ms=setup_ms,
+        published=_publication_times(entries, sections, materials, assignments),
+        places={entry.record: Placement(entry.plan_id) for entry in entries if entry.record},
     )
+    copied_assignments = term.copy_assignments(assignments, drafts)
+    return CopyPreview(
+        source=course,
+        days=days,
+        content=original.content,
+        contents=term.copy_contents(sections, materials, drafts),
+        assignments=copied_assignments,
+        tutor={row.assignment: row for row in tutor_settings},
+        unreadable_comments=len({row.item for row in comment_rows} - {record.row.item for record in records}),
+        records=term.copy_records(records, copied_assignments),
+        order=_copied_order(entries, records),
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class _NewTerm:
+    """Decides the dates and visibility of each copy. Times are Unix ms, and the maps are by current ID."""
+
+    days: int
+    zone: str
+    now: int
+    old_start: int
+    setup_ms: int | None
+    published: dict[int, int]
+    places: dict[int, Placement]
+
+    def copy_assignments(
+        self, rows: Sequence[AssignmentRow], drafts: Sequence[Draft[Content]]
+    ) -> tuple[CopiedAssignment, ...]:
+        """Quizzes are left out. They are copied as records, with the question bank."""
+        copies = [
+            self._shift(self._copy_published(row.content, row.assignment), row.assignment, row.stable_id)
+            for row in rows
+            if not row.archived and row.quiz is None
+        ]
+        copies += [
+            self._shift(self._copy_draft(draft), draft.number, draft.row.stable_id)
+            for draft in drafts
+            if isinstance(draft.content, Assignment) and not draft.is_quiz
+        ]
+        return tuple(copies)
+
+    def copy_contents(
+        self,
+        sections: Sequence[SectionRow],
+        materials: Sequence[MaterialRow],
+        drafts: Sequence[Draft[Content]],
+    ) -> tuple[ItemCopy, ...]:
+        return (
+            *(self._copy_published(row.content, row.section) for row in sections),
+            *(self._copy_published(row.content, row.material) for row in materials if not row.archived),
+            *(self._copy_draft(draft) for draft in drafts if not isinstance(draft.content, Assignment)),
+        )
+
+    def copy_records(
+        self, records: Sequence[LoadedRecord[RecordContent]], assignments: Sequence[CopiedAssignment]
+    ) -> tuple[LoadedRecord[RecordContent], ...]:
+        records = [LoadedRecord(record.row, self._shift_quiz(record.content)) for record in records]
+        due_dates = [assignment.content.due for assignment in assignments]
+        due_dates += [record.content.due for record in records if isinstance(record.content, QuizDraft)]
+        start = min([self._shift_time(self.old_start), *filter(None, due_dates)])
+        first_day = to_local(start, self.zone).date()
+        return tuple(
+            LoadedRecord(record.row, _drop_holidays(record.content, first_day)) for record in records
+        )
+
+    def _copy_published(self, content: Content, number: int) -> ItemCopy:
+        place = self.places.get(number)
+        published = self.published[number]
+        if get_solved_assignment(content) is not None:
+            return ItemCopy(content, place, is_draft=True)
+        if self.setup_ms is None or published <= self.old_start + self.setup_ms:
+            return ItemCopy(content, place)
+        return ItemCopy(content, place, is_draft=True, publish_at=self._reschedule(published))
+
+    def _copy_draft(self, draft: Draft[Content]) -> ItemCopy:
+        is_solutions = get_solved_assignment(draft.content) is not None
+        publish_at = None if is_solutions else self._reschedule(draft.row.scheduled_at)
+        return ItemCopy(
+            draft.content, self.places.get(draft.number), draft, is_draft=True, publish_at=publish_at
+        )
+
+    def _reschedule(self, time: int | None) -> int | None:
+        """Return the same point in the new term, unless that has passed."""
+        if time is None:
+            return None
+        shifted = self._shift_time(time)
+        return shifted if shifted > self.now else None
+
+    def _shift_time(self, time: int) -> int:
+        return shift_by_days(time, self.days, self.zone)[0]
+
+    def _shift(self, item: ItemCopy, number: int, stable_id: int) -> CopiedAssignment:
+        original = item.content
+        assert isinstance(original, Assignment)
+        shifted = shift_dates(original, timedelta(days=self.days), original.zone)
+        _due, is_dst_adjusted = shift_by_days(original.due, self.days, original.zone)
+        item = dataclasses.replace(item, content=shifted)
+        return CopiedAssignment(item, original.due, is_dst_adjusted, number, stable_id)
+
+    def _shift_quiz(self, content: RecordContent) -> RecordContent:
+        if not isinstance(content, QuizDraft):
+            return content
+        return shift_dates(replace(content, students=()), timedelta(days=self.days), self.zone)
+
+
+def _drop_holidays(content: RecordContent, first_day: date) -> RecordContent:
+    """Drop the holidays that end before `first_day`. Holidays follow the calendar, so none is shifted."""
+    if not isinstance(content, CourseScheme):
+        return content
+    late = content.scheme.late
+    holidays = tuple(holiday for holiday in late.holidays if holiday.last >= first_day.toordinal())
+    return _with_late_policy(content, replace(late, holidays=holidays))
+
+
+def _with_late_policy(content: CourseScheme, late: LatePolicy) -> CourseScheme:
+    return replace(content, scheme=replace(content.scheme, late=late))
+
+
+def _copied_order(
+    entries: Sequence[PlanEntryRow], records: Sequence[LoadedRecord[RecordContent]]
+) -> tuple[int, ...]:
+    quizzes = {record.row.slot for record in records if isinstance(record.content, QuizDraft)}
+    return tuple(entry.plan_id for entry in entries if entry.record or entry.plan_id in quizzes)
 
 
 def _publication_times(
@@ -240,7 +294,8 @@ def _publication_times(
     times |= {row.assignment: row.published for row in assignments}
     section = None
     for entry in entries:
-        section = entry.record if entry.is_section else section
+        if entry.is_section:
+            section = entry.record
         if section in times and entry.record in times:
             times[section] = min(times[section], times[entry.record])
     return times
@@ -292,15 +347,18 @@ async def copy_course(
     content: Course,
     comments: bool = True,
     on_progress: Callable[[int, int], None] = lambda done, total: None,
-) -> tuple[int, BatchResult]:
+) -> tuple[int, list[tuple[str, str]]]:
     """Create the course that a preview describes. `on_progress` counts items.
 
+    If it raises or is cancelled, calling it again on this computer with the same title, code and days
+    completes that course.
+
     Returns:
-        The new course's number, and the result of the writes.
+        The new course's number, and (name, reason) for each thing that could not be copied.
 
     Raises:
-        InvalidInputError: A field is invalid, there are too many drafts, or there are drafts and no quorum.
-        NodeUnreachableError: The local node does not answer. What was written until then remains.
+        InvalidInputError: A field is invalid, there are too many drafts, or there is no quorum.
+        NodeUnreachableError: The local node does not answer.
     """
     if not comments:
         records = tuple(record for record in plan.records if not isinstance(record.content, BankComment))
@@ -312,145 +370,111 @@ async def copy_course(
             ),
             hint=_("Copy it without the publication schedule, or archive some items first."),
         )
-    if plan.draft_count or plan.records:
-        await _require_quorum(session)
-    copier = _Copier(session, plan)
-    await copier.create(content)
-    total = len(plan.assignments) + len(plan.contents)
-    stable_ids: dict[int, int] = {}
-    for done, assignment in enumerate(plan.assignments):
-        on_progress(done, total)
-        if number := await copier.add(assignment.content, assignment.visibility):
-            stable_ids[assignment.stable_id] = stable_ids[assignment.number] = number
-            await copier.copy_tutor_setting(
-                assignment.number, number, is_draft=assignment.visibility.is_draft
-            )
-    for done, (item, visibility) in enumerate(plan.contents, len(plan.assignments)):
-        on_progress(done, total)
-        if isinstance(item, Material) and item.solutions is not None:
-            solved = item.solutions.assignment  # they remain solutions even if it is not copied
-            item = replace(item, solutions=Solutions(stable_ids.get(solved, solved)))
-        await copier.add(item, visibility)
-    await copier.copy_records(stable_ids)
-    return copier.course, await copier.finish()
+    await settle_outbox(session)
+    unfinished = UnfinishedCopy(session, plan.source, plan.days, content.code, content.title)
+    course = await unfinished.find()
+    if course is None or not await _can_edit(session, course):
+        course = await _create_course(session, content, plan.source, unfinished)
+    failures = await _CourseCopy(session, course, plan).run(on_progress)
+    await unfinished.finish()
+    return course, failures
 
 
-async def _require_quorum(session: Session) -> None:
-    if not (await session.status()).quorum:
-        raise InvalidInputError(
-            _("Drafts cannot be copied while the school network is unavailable."),
-            hint=_("Wait a moment and try again."),
-        )
+async def _can_edit(session: Session, course: int) -> bool:
+    return any(row.course == course and row.is_staff for row in await list_courses(session))
 
 
-class _Copier:
-    """Writes the items of a copy in order and collects their results."""
+async def _create_course(session: Session, content: Course, source: int, unfinished: UnfinishedCopy) -> int:
+    build = await prepare_course(session, content, copy_of=source)
+    command_id = session.new_command_id()
+    envelope = session.sign(session.keys, command_id, build(command_id))
+    await unfinished.start(command_id.reference)
+    item = await session.enqueue(envelope, None, _("New course “{title}”").format(title=content.title))
+    return await commit(session, WriteResult(item, command_id.reference))
 
-    def __init__(self, session: Session, plan: CopyPreview) -> None:
-        self.course = 0
+
+class _CourseCopy:
+    """Fills a course from a preview. Assignments come first, because the rest refers to their new IDs."""
+
+    def __init__(self, session: Session, course: int, plan: CopyPreview) -> None:
         self._session = session
+        self._course = course
         self._plan = plan
-        self._label = _("Copy of “{title}”").format(title=plan.content.title)
-        self._sent: list[tuple[str, WriteResult]] = []
-        self._failed: list[tuple[str, str]] = []
+        self._copier = Copier(session, course)
+        self._new_ids: dict[int, int] = {}
+        self._failures: list[tuple[str, str]] = []
 
-    async def create(self, content: Course) -> None:
-        """Create the empty course."""
-        session = self._session
-        recovery = Recipient(1, (await session.query(get_school))[0].recovery)
-        recipients = {session.person.number: session.decryptor.own_recipient()}
+    async def run(self, on_progress: Callable[[int, int], None]) -> list[tuple[str, str]]:
+        plan = self._plan
+        await self._reserve_order()
+        await self._add_tutor_setting(original=0, copy=0)
+        contents = await self._without_copied_announcements(plan.contents)
+        total = len(plan.assignments) + len(contents)
+        for done, assignment in enumerate(plan.assignments):
+            on_progress(done, total)
+            with self._reporting_failure(assignment.content.title):
+                await self._add_assignment(assignment)
+        for done, item in enumerate(contents, len(plan.assignments)):
+            on_progress(done, total)
+            with self._reporting_failure(item.content.title):
+                await self._copier.add_item(self._relink_solutions(item))
+        for record in plan.records:
+            with self._reporting_failure(_(record.content.POLICY.label)):
+                await self._copier.add_record(await self._with_default_lateness(record), self._new_ids)
+        return self._failures
 
-        def build_command(command_id: CommandRef) -> Command:
-            generation = create_key_generation(
-                session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
-            )
-            return CourseCreate(content, generation, self._plan.source)
-
-        self.course = await self.send(build_command, content.title)
-        if self._plan.order:
-            await self.send(PlanMove(self.course, self._plan.order), content.title)
-        await self.copy_tutor_setting(0, None)
-
-    async def send(self, command: Command | Callable[[CommandRef], Command], name: str) -> int:
-        sent = await self._session.send(command, label=self._label, wait_s=0)
-        self._sent.append((name, sent))
-        return sent.record_id
-
-    async def add(self, content: Content, visibility: Visibility) -> int | None:
-        """Add an item and return its number, or None if it could not be copied."""
-        plan_id = visibility.plan_id
-        match content:
-            case Section() if not visibility.is_draft:
-                return await self.send(SectionPublish(self.course, content, plan_id=plan_id), content.title)
-            case Material() if not visibility.is_draft:
-                return await self.send(MaterialPublish(self.course, content, plan_id=plan_id), content.title)
-            case Assignment() if not visibility.is_draft:
-                return await self.send(
-                    AssignmentPublish(self.course, content, plan_id=plan_id), content.title
-                )
-        # A draft has a client session of its own, so it could overtake the writes before it.
-        await wait_for_all(self._session, self._sent[-1:])
+    @contextmanager
+    def _reporting_failure(self, name: str) -> Iterator[None]:
         try:
-            sent = await copy_as_draft(
-                self._session,
-                course=self.course,
-                content=content,
-                source=visibility.source,
-                publish_at=visibility.publish_at,
-                place=None if plan_id is None else Placement(plan_id),
-            )
+            yield
         except (CannotDecryptError, NodeRequestError, CommandRejectedError) as error:
-            self._failed.append((content.title, str(error)))
-            return None
-        self._sent.append((content.title, sent))
-        return sent.record_id
+            self._failures.append((name, str(error)))
 
-    async def copy_tutor_setting(
-        self, original: int, assignment: int | None, *, is_draft: bool = False
-    ) -> None:
-        """Give the item that was added last the tutor setting of its original."""
-        if (row := self._plan.tutor.get(original)) is None:
-            return
-        setting = (row.mode, row.starts, row.ends, row.per_hour, row.reason, row.steps)
-        command = TutorConfigure(self.course, assignment, None, *setting)
-        if not is_draft:
-            await self.send(command, _("Tutor"))
-            return
-        # In the draft's client session, it cannot overtake a draft whose files are still being replicated.
-        session, draft = self._session, self._sent[-1][1].item
-        command_id = CommandRef(draft.author, draft.client_session, draft.seq + 1)
-        item = await session.enqueue(session.sign(session.keys, command_id, command), None, self._label)
-        self._sent.append((_("Tutor"), WriteResult(item, command_id.reference)))
+    async def _reserve_order(self) -> None:
+        known = {entry.plan_id for entry in await self._session.query(list_plan_entries, self._course)}
+        if missing := [plan_id for plan_id in self._plan.order if plan_id not in known]:
+            await commit(self._session, await move(self._session, course=self._course, items=missing))
 
-    async def copy_records(self, new_ids: dict[int, int]) -> None:
-        """Copy the records of the course and of the assignments in `new_ids`, once those have committed."""
-        if self._plan.records:
-            await wait_for_all(self._session, self._sent)
-        for record in self._plan.records:
-            row, name = record.row, _(record.content.POLICY.label)
-            if row.assignment and row.assignment not in new_ids:
-                continue
-            try:
-                sent = await save_record(
-                    self._session,
-                    remap_ids(await self._adapt(record.content), new_ids),
-                    course=self.course,
-                    assignment=new_ids.get(row.assignment, 0),
-                    slot=new_ids.get(row.slot, row.slot),
-                    wait_s=0,
-                )
-                self._sent.append((name, sent))
-            except (CannotDecryptError, NodeRequestError, CommandRejectedError) as error:
-                self._failed.append((name, str(error)))
+    async def _without_copied_announcements(self, items: Sequence[ItemCopy]) -> list[ItemCopy]:
+        """Announcements have no plan ID, so those of an interrupted run are recognised by their content."""
+        drafts = await list_drafts(self._session, course=self._course)
+        published = await list_announcements(self._session, self._course)
+        present = [draft.content for draft in drafts] + [row.content for row in published]
+        missing = []
+        for item in items:
+            if item.place is None and item.content in present:
+                present.remove(item.content)
+            else:
+                missing.append(item)
+        return missing
 
-    async def _adapt(self, content: RecordContent) -> RecordContent:
+    async def _add_assignment(self, assignment: CopiedAssignment) -> None:
+        number = await self._copier.add_item(assignment.item)
+        (row,) = await self._session.query(get_stable_id, self._course, number)
+        self._new_ids[assignment.number] = row.stable_id
+        self._new_ids[assignment.stable_id] = row.stable_id
+        await self._add_tutor_setting(original=assignment.number, copy=number)
+
+    async def _add_tutor_setting(self, *, original: int, copy: int) -> None:
+        if original in self._plan.tutor:
+            with self._reporting_failure(_("Tutor")):
+                offset = timedelta(days=self._plan.days)
+                await self._copier.add_tutor_setting(self._plan.tutor[original], copy, offset)
+
+    def _relink_solutions(self, item: ItemCopy) -> ItemCopy:
+        """Solutions remain solutions even if their assignment is not copied."""
+        solved = get_solved_assignment(item.content)
+        if solved is None:
+            return item
+        solutions = Solutions(self._new_ids.get(solved, solved))
+        return dataclasses.replace(item, content=replace(item.content, solutions=solutions))
+
+    async def _with_default_lateness(
+        self, record: LoadedRecord[RecordContent]
+    ) -> LoadedRecord[RecordContent]:
         """A copy has no grades yet, so it counts lateness like any new course."""
-        if not isinstance(content, CourseScheme):
-            return content
-        default = await load_default_scheme(self._session, self.course)
-        late = content.scheme.late.counting_like(default.late)
-        return replace(content, scheme=replace(content.scheme, late=late))
-
-    async def finish(self) -> BatchResult:
-        batch = await wait_for_all(self._session, self._sent)
-        return BatchResult(batch.sent, (*self._failed, *batch.rejected), batch.pending_count)
+        if not isinstance(record.content, CourseScheme):
+            return record
+        default = await load_default_scheme(self._session, self._course)
+        late = record.content.scheme.late.counting_like(default.late)
+        return LoadedRecord(record.row, _with_late_policy(record.content, late))

@@ -1,7 +1,7 @@
 """Create, query and edit courses, their enrolments, materials and assignments."""
 
 import dataclasses
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -26,7 +26,7 @@ from lms_desktop.client.courses.versions import get_stored_files, list_revisions
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
-from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses
 from lms_desktop.school import deadlines
@@ -240,17 +240,24 @@ async def get_material(session: Session, material: int) -> MaterialRow:
 
 async def create_course(session: Session, content: Course) -> WriteResult:
     """Create a course and its first staff key generation, with the user as its instructor."""
+    label = _("New course “{title}”").format(title=content.title)
+    return await session.send(await prepare_course(session, content), label=label)
+
+
+async def prepare_course(
+    session: Session, content: Course, copy_of: int | None = None
+) -> Callable[[CommandRef], CourseCreate]:
+    """Return a function that builds the command of `create_course` for a command ID."""
     recovery = Recipient(1, (await session.query(get_school))[0].recovery)
     recipients = {session.person.number: Recipient(session.person.key, session.keys.encryption.public)}
-    return await session.send(
-        lambda command_id: CourseCreate(
-            content,
-            create_key_generation(
-                session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
-            ),
-        ),
-        label=_("New course “{title}”").format(title=content.title),
-    )
+
+    def build(command_id: CommandRef) -> CourseCreate:
+        generation = create_key_generation(
+            session.cluster_id, command_id.reference, 1, recipients, recovery, author=session.keys.signing
+        )
+        return CourseCreate(content, generation, copy_of)
+
+    return build
 
 
 async def edit_course(session: Session, *, course: int, replaces: int, content: Course) -> WriteResult:

@@ -1,8 +1,7 @@
 """Posts an item to other courses, or duplicates it in its own.
 
-A copy starts as a draft, gets its rubric, tests, questions and category, and is published last. It keeps the
-original's plan ID, which the rules accept once per course. So a post that failed or was cancelled can be
-repeated: it continues with the draft, and never makes a second copy.
+An assignment or quiz starts as a draft, gets its rubric, tests, questions and category, and is published
+last. Anything else takes one write. A post that failed or was cancelled can be repeated (see `copier`).
 """
 
 import dataclasses
@@ -13,10 +12,11 @@ from typing import Any
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizPlan, plan_slots
-from lms_desktop.client.batch import require_committed, require_online
+from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.announcements import list_announcements
-from lms_desktop.client.courses.dates import shift_dates, shift_optional, wall_clock_offset
+from lms_desktop.client.courses.copier import Copier, ItemCopy, UnfinishedCopy
+from lms_desktop.client.courses.dates import shift_dates, wall_clock_offset
 from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import AnyDraft, load_plan
@@ -29,7 +29,7 @@ from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.publishing import require_quiz_drafts
-from lms_desktop.client.records import decrypt_records, load_copyable_records, save_record
+from lms_desktop.client.records import load_copyable_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -38,8 +38,8 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE, has_passed
-from lms_desktop.school.records import RECORD_TYPES, list_records
-from lms_desktop.school.tutor.tutor import TutorConfigure, list_stored_tutor_settings
+from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.tutor.tutor import list_stored_tutor_settings
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +89,10 @@ class _Stored:
     def encrypted(self) -> Draft[Content] | None:
         return self.draft if isinstance(self.draft, Draft) else None
 
+    def copy(self, place: Placement | None, publish_at: int | None, *, as_draft: bool) -> ItemCopy:
+        is_draft = as_draft or self.draft is not None or publish_at is not None
+        return ItemCopy(self.content, place, self.encrypted, is_draft, publish_at)
+
 
 async def post_to_course(session: Session, *, course: int, item: int, target: PostTarget) -> str:
     """Copy an item of `course` into the section of the same name in another course, adding it if necessary.
@@ -102,54 +106,76 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
     Raises:
         ClientError: The copy is missing, or is an incomplete draft.
     """
-    await require_online(session)
+    await settle_outbox(session)
     source = await _require(session, course, item)
     if drafts.get_solved_assignment(source.content):
         raise InvalidInputError(_("Solutions belong to one assignment. Add them in each course."))
     existing = await _find_copy(session, source, target.course)
     if existing and not existing.draft:
+        await _complete_category(session, existing)
         return _("It was already there, and has not been changed.")
     if existing and _undated(existing) != _undated(source):
         raise _different_draft_error()
-    publish_at = target.publish_at or (source.encrypted.row.scheduled_at if source.encrypted else None)
-    is_published = not (source.draft or target.as_draft)
-    if target.as_draft:
-        publish_at = None
-    elif publish_at and source.work:
-        require_due_after(target.with_dates(source.work.content, session.zone).due, publish_at)
-    if publish_at and source.work and source.work.is_quiz:
-        await require_quiz_drafts(session)
+    publish_at = await _publication_time(session, source, target)
     place = source.place and await match_placement(session, source.place, source=course, target=target.course)
-    if not existing and place and place.section and not await _find(session, target.course, place.section):
-        await post_to_course(
-            session,
-            course=course,
-            item=place.section,
-            target=PostTarget(target.course, as_draft=target.as_draft),
-        )
-    copy, note = await _copy(session, source, target, place, existing)
-    if copy.work and copy.work.quiz_draft:
-        if is_published or publish_at is not None:
+    if place and not existing:
+        await _add_section(session, course, place, target)
+    copy = source.copy(place, publish_at, as_draft=target.as_draft)
+    if source.work:
+        return await _post_coursework(session, source.work, copy, target, existing)
+    if existing and existing.encrypted:
+        await _release(session, existing.encrypted, copy)
+    else:
+        await Copier(session, target.course).add_item(copy)
+    return ""
+
+
+async def _publication_time(session: Session, source: _Stored, target: PostTarget) -> int | None:
+    """Return when the copy is scheduled for, if at all. Raises if it cannot be published then."""
+    if target.as_draft:
+        return None
+    publish_at = target.publish_at or (source.encrypted.row.scheduled_at if source.encrypted else None)
+    if publish_at and source.work:
+        require_due_after(target.with_dates(source.work.content, session.zone).due, publish_at)
+        if source.work.is_quiz:
+            await require_quiz_drafts(session)
+    return publish_at
+
+
+async def _add_section(session: Session, course: int, place: Placement, target: PostTarget) -> None:
+    """Post the section that `place` is in, unless the target has it."""
+    if place.section and not await _find(session, target.course, place.section):
+        section_target = PostTarget(target.course, as_draft=target.as_draft)
+        await post_to_course(session, course=course, item=place.section, target=section_target)
+
+
+async def _post_coursework(
+    session: Session, work: Coursework, copy: ItemCopy, target: PostTarget, existing: _Stored | None
+) -> str:
+    copy = dataclasses.replace(copy, content=target.with_dates(work.content, session.zone))
+    draft = await _write_draft(session, target.course, work, copy, existing)
+    note = await _add_details(session, work, draft, target.offset(work.content, session.zone))
+    if copy.publish_at is not None or not copy.is_draft:
+        if draft.quiz_draft:
             bank = ItemBank(session, target.course)
-            await publish_quiz_draft(bank, copy.work.plan_id, copy.work.quiz_draft.content, None, publish_at)
-    elif isinstance(copy.draft, Draft):
-        if publish_at is not None:
-            require_committed(
-                await drafts.save_draft(
-                    session,
-                    course=target.course,
-                    content=copy.content,
-                    draft=copy.draft,
-                    publish_at=publish_at,
-                )
-            )
-        elif is_published:
-            require_committed(
-                await drafts.publish(session, course=target.course, content=copy.content, draft=copy.draft)
-            )
-    if source.work and source.work.content.selected_only:
+            await publish_quiz_draft(bank, draft.plan_id, draft.quiz_draft.content, None, copy.publish_at)
+        elif draft.draft:
+            await _release(session, draft.draft, copy)
+    if work.content.selected_only:
         note += " " + _("It is assigned to nobody there until you select students.")
     return note.strip()
+
+
+async def _release(session: Session, draft: Draft[Content], copy: ItemCopy) -> None:
+    """Publish a draft, or give it the schedule of `copy`."""
+    course = draft.row.course
+    if copy.is_draft:
+        sent = await drafts.save_draft(
+            session, course=course, content=draft.content, draft=draft, publish_at=copy.publish_at
+        )
+    else:
+        sent = await drafts.publish(session, course=course, content=draft.content, draft=draft)
+    await commit(session, sent)
 
 
 def require_due_after(due: int, publish_at: int) -> None:
@@ -161,54 +187,63 @@ def require_due_after(due: int, publish_at: int) -> None:
 
 
 async def duplicate(session: Session, *, course: int, item: int) -> int:
-    """Copy an item as a draft in the same section, and return its plan ID. See `post_to_course`."""
-    await require_online(session)
+    """Copy an assignment or quiz as a draft in the same section, and return its plan ID.
+
+    Repeating it on this computer completes an interrupted duplicate, unless that has been renamed or
+    published. See `post_to_course` for the arguments and errors.
+    """
+    await settle_outbox(session)
     source = await _require(session, course, item)
-    place = (source.place or Placement()).for_another_item()
+    assert source.work is not None
+    assert source.place is not None
     title = _("{title} (copy)").format(title=source.content.title)[: limits.MAX_TITLE_LENGTH].rstrip()
-    await _copy(
-        session,
-        dataclasses.replace(source, content=replace(source.content, title=title)),
-        PostTarget(course),
-        place,
-        None,
-    )
-    return place.plan_id
+    unfinished = UnfinishedCopy(session, course, source.work.plan_id)
+    earlier = await unfinished.find()
+    draft = None if earlier is None else await find_coursework(session, course, earlier)
+    if draft is None or draft.row or draft.content.title != title:
+        place = source.place.for_another_item()
+        await unfinished.start(place.plan_id)
+        copy = ItemCopy(replace(source.work.content, title=title), place, source.encrypted)
+        draft = await _write_draft(session, course, source.work, copy, None)
+    await _add_details(session, source.work, draft, timedelta())
+    await unfinished.finish()
+    return draft.plan_id
 
 
-async def _copy(
-    session: Session, source: _Stored, target: PostTarget, place: Placement | None, existing: _Stored | None
-) -> tuple[_Stored, str]:
-    """Create or complete the draft. Return it, and a note for the user."""
-    content, work, course = source.content, source.work, target.course
-    if isinstance(content, Assignment):
-        content = target.with_dates(content, session.zone)
-    if work and work.is_quiz:
-        assert isinstance(content, Assignment)
-        assert place is not None
-        bank, item = ItemBank(session, course), place.plan_id
-        plan = await (duplicate_questions if course == work.course else copy_questions)(session, work, bank)
-        if existing and existing.work and existing.work.quiz_draft:
-            _require_same_questions(existing.work.quiz_draft.content.plan, plan, bank)
-        points = 0 if work.row and content.points == _total(plan, bank) else content.points
-        quiz = as_quiz_draft(replace(content, points=points), plan)
-        require_committed(await save_quiz_draft(bank, item, quiz, place))
+async def _write_draft(
+    session: Session, course: int, work: Coursework, copy: ItemCopy, existing: _Stored | None
+) -> Coursework:
+    """Save the copy of `work` as an unscheduled draft, in place of any `existing` one."""
+    content = copy.content
+    place = copy.place
+    assert isinstance(content, Assignment)
+    assert place is not None
+    if work.is_quiz:
+        bank = ItemBank(session, course)
+        quiz = await _copy_quiz(bank, work, content, existing)
+        await commit(session, await save_quiz_draft(bank, place.plan_id, quiz, place))
     elif existing:
-        item = require_committed(
-            await drafts.save_draft(session, course=course, content=content, draft=existing.encrypted)
-        )
+        sent = await drafts.save_draft(session, course=course, content=content, draft=existing.encrypted)
+        await commit(session, sent)
     else:
-        item = require_committed(
-            await drafts.copy_as_draft(
-                session, course=course, content=content, source=source.encrypted, place=place
-            )
-        )
-    copy = await _require(session, course, item)
-    if not (work and copy.work):
-        return copy, ""
-    if not work.is_quiz:
-        await _copy_records(session, work, copy.work, target.offset(work.content, session.zone))
-    return copy, await _copy_rule(session, work, copy.work)
+        await Copier(session, course).add_item(ItemCopy(content, place, copy.source, is_draft=True))
+    draft = await find_coursework(session, course, place.plan_id)
+    if draft is None:
+        raise _unavailable_error()
+    return draft
+
+
+async def _copy_quiz(
+    bank: ItemBank, work: Coursework, content: Assignment, existing: _Stored | None
+) -> QuizDraft:
+    """Add the questions that `bank` lacks, and return a draft that uses them."""
+    load_questions = duplicate_questions if bank.course == work.course else copy_questions
+    plan = await load_questions(bank.session, work, bank)
+    if existing and existing.work and existing.work.quiz_draft:
+        _require_same_questions(existing.work.quiz_draft.content.plan, plan, bank)
+    if work.row and content.points == _total(plan, bank):
+        content = replace(content, points=0)
+    return as_quiz_draft(content, plan)
 
 
 def _total(plan: QuizPlan, bank: ItemBank) -> int:
@@ -217,12 +252,12 @@ def _total(plan: QuizPlan, bank: ItemBank) -> int:
 
 
 def _require_same_questions(old: QuizPlan, new: QuizPlan, bank: ItemBank) -> None:
+    if not old.entries:
+        return
     with as_input_error():
-        if old.entries and (old.settings, plan_slots(old, bank.items)) != (
-            new.settings,
-            plan_slots(new, bank.items),
-        ):
-            raise _different_draft_error()
+        have_same_slots = plan_slots(old, bank.items) == plan_slots(new, bank.items)
+    if not have_same_slots or old.settings != new.settings:
+        raise _different_draft_error()
 
 
 def _different_draft_error() -> InvalidInputError:
@@ -242,38 +277,24 @@ def _undated(item: _Stored) -> object:
     return replace(content, opens=None, due=0, closes=None, zone="")
 
 
-async def _copy_records(session: Session, source: Coursework, copy: Coursework, offset: timedelta) -> None:
-    """Add the rubric, tests and tutor setting, unless the copy has its own. Dates move by `offset`."""
-    present = await load_copyable_records(session, course=copy.course, assignment=copy.stable_id)
-    taken = {(record.row.type, record.row.slot) for record in present}
-    for kind in (kind for kind in RECORD_TYPES.values() if kind.POLICY.copied):
-        rows = await session.query(
-            list_records, kind.TYPE, session.person.number, source.course, source.stable_id, 0
-        )
-        for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
-            if isinstance(content, CannotDecryptError):
-                raise content
-            if (row.type, row.slot) not in taken:
-                require_committed(
-                    await save_record(
-                        session, content, course=copy.course, assignment=copy.stable_id, slot=row.slot
-                    )
-                )
-    configured = {own.assignment for own in await session.query(list_stored_tutor_settings, copy.course)}
-    for tutor in await session.query(list_stored_tutor_settings, source.course):
-        if tutor.assignment == source.record and copy.record not in configured:
-            starts = shift_optional(tutor.starts, offset, session.zone)
-            ends = shift_optional(tutor.ends, offset, session.zone)
-            setting = (tutor.mode, starts, ends, tutor.per_hour, tutor.reason, tutor.steps)
-            require_committed(
-                await session.send(TutorConfigure(copy.course, copy.record, None, *setting), label=_("Tutor"))
-            )
+async def _add_details(session: Session, source: Coursework, copy: Coursework, offset: timedelta) -> str:
+    """Add the category, and the rubric, tests and tutor setting that the copy lacks. Return any note."""
+    if not source.is_quiz:
+        copier = Copier(session, copy.course)
+        for record in await load_copyable_records(session, course=source.course, assignment=source.stable_id):
+            await copier.add_record(record, {source.stable_id: copy.stable_id})
+        for setting in await session.query(list_stored_tutor_settings, source.course):
+            if setting.assignment == source.record:
+                await copier.add_tutor_setting(setting, copy.record, offset)
+    return await _copy_rule(session, source, copy)
 
 
 async def _copy_rule(session: Session, source: Coursework, copy: Coursework) -> str:
     """Make the copy count in the category of the same name. If there is none, return a note."""
-    ours, theirs = await load_scheme(session, source.course), await load_scheme(session, copy.course)
-    rule, note = replace(ours.rule_for(source.stable_id), item=copy.stable_id), ""
+    ours = await load_scheme(session, source.course)
+    theirs = await load_scheme(session, copy.course)
+    rule = replace(ours.rule_for(source.stable_id), item=copy.stable_id)
+    note = ""
     if rule.category is not None:
         name = category_name(ours.categories[rule.category])
         indexes = {
@@ -289,13 +310,28 @@ async def _copy_rule(session: Session, source: Coursework, copy: Coursework) -> 
     return note
 
 
+async def _complete_category(session: Session, published: _Stored) -> None:
+    """Publishing a quiz gives it a new ID and then moves its category there, so that write can be missing."""
+    quiz = published.work
+    if quiz is None or not quiz.is_quiz:
+        return
+    scheme = await load_scheme(session, quiz.course)
+    rule = scheme.rule_for(quiz.stable_id, quiz.plan_id)
+    if rule != scheme.rule_for(quiz.stable_id):
+        await save_item_rule(session, quiz.course, rule)
+
+
 async def _require(session: Session, course: int, item: int) -> _Stored:
     if (stored := await _find(session, course, item)) is not None:
         return stored
     for announcement in await _announcements(session, course):
         if announcement.record == item:
             return announcement
-    raise InvalidInputError(_("This item is not available."), hint=_("It was deleted, or is still syncing."))
+    raise _unavailable_error()
+
+
+def _unavailable_error() -> InvalidInputError:
+    return InvalidInputError(_("This item is not available."), hint=_("It was deleted, or is still syncing."))
 
 
 async def _find(session: Session, course: int, number: int) -> _Stored | None:

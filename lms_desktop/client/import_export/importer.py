@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme, LatePolicy
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
+from lms_desktop.client.batch import wait_until_settled
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.dates import shift_dates
 from lms_desktop.client.courses.images import store_image
@@ -58,8 +59,6 @@ from lms_desktop.school.records import RecordContent, RecordRow, list_records
 from lms_desktop.text.markdown import IMAGE_URL
 from lms_desktop.wire import encode
 
-COMMIT_TIMEOUT_S: Final = 300.0
-"""For one item, including the replication of its files."""
 _DAY_MS: Final = 86_400_000
 _ITEM_ERRORS: Final = (InvalidFileError, InvalidInputError, CommandRejectedError)
 
@@ -220,10 +219,7 @@ class CourseImport:
         self._model = replace(self._model, items=tuple(map(protect, self._model.items)))
 
     async def _settle(self, queued: OutboxItem) -> OutboxItem:
-        if not queued.state.is_settled and (await self._session.status()).quorum:
-            queued = await self._session.wait_for_state(
-                queued, until=ItemState.ACCEPTED, timeout_s=COMMIT_TIMEOUT_S
-            )
+        queued = await wait_until_settled(self._session, queued)
         if not queued.state.is_settled:
             raise _interrupted()
         return queued

@@ -528,27 +528,17 @@ class CopyCourseDialog(FormDialog):
             title=self.require_text(self.title, _("a title")),
             code=self.require_text(self.code, _("a code")),
         )
-        self.new_course_id, batch = await copy_api.copy_course(
+        self.new_course_id, failures = await copy_api.copy_course(
             self.session,
             plan=self._plan,
             content=content,
             comments=self.comments.isChecked(),
             on_progress=self._on_progress,
         )
-        if batch.rejected:
-            name, reason = batch.rejected[0]
-            self.messages.warning(
-                ngettext(
-                    "{n} item could not be copied.",
-                    "{n} items could not be copied.",
-                    len(batch.rejected),
-                ).format(n=len(batch.rejected)),
-                hint=f"{name}: {reason}",
-            )
-        elif batch.pending_count:
-            self.messages.info(
-                _("Saved on this computer. It will sync when the school network is available.")
-            )
+        if failures:
+            name, reason = failures[0]
+            text = ngettext("{n} item could not be copied.", "{n} items could not be copied.", len(failures))
+            self.messages.warning(text.format(n=len(failures)), hint=f"{name}: {reason}")
         else:
             self.messages.success(_("Course copied"))
 

@@ -85,7 +85,7 @@ def test_copy_schedules_headings_no_later_than_their_contents(classroom: Classro
         await drafts.publish(staff, course=course, content=Section("Start"), place=Placement(before=first))
         await drafts.publish(staff, course=course, content=Section("Later", "The answers were ..."))
         preview = await copy.preview_copy(staff, course=course, days=364, setup_ms=0)
-        assert [(content.title, bool(visibility.publish_at)) for content, visibility in preview.contents] == [
+        assert [(item.content.title, bool(item.publish_at)) for item in preview.contents] == [
             ("Start", False),
             ("Later", True),
         ]

@@ -47,10 +47,10 @@ async def unpublish_assignment(classroom: Classroom) -> None:
 
 async def copy_course(classroom: Classroom, plan: copy.CopyPreview | None = None) -> course.CourseDetails:
     plan = plan or await copy.preview_copy(classroom.instructor, course=classroom.course, days=364)
-    number, batch = await copy.copy_course(
+    number, failures = await copy.copy_course(
         classroom.instructor, plan=plan, content=Course("Next year", "T-2", "")
     )
-    assert (batch.rejected, batch.pending_count) == ((), 0)
+    assert failures == []
     return await course.load_course_details(classroom.instructor, course=number)
 
 

@@ -568,10 +568,10 @@ def test_a_course_is_copied_by_reference_with_later_due_times_and_its_comment_ba
 
         plan = await course_copy.preview_copy(instructor, course=source, days=182)
         assert [(item.content.title, item.original_due_ms) for item in plan.assignments] == [("Leaves", due)]
-        created, batch = await course_copy.copy_course(
+        created, failures = await course_copy.copy_course(
             instructor, plan=plan, content=Course("Biology again", "B-2", "")
         )
-        assert (batch.rejected, batch.pending_count, len(batch.sent)) == ((), 0, 5)  # one sets the order
+        assert failures == []
         page = await course.load_course_details(instructor, course=created)
         assert (page.row.content, page.row.is_staff) == (Course("Biology again", "B-2", ""), True)
         assert [item for item in page.members if not item.staff] == []

@@ -68,7 +68,7 @@ def test_interrupted_post_is_completed_once_with_its_files_rubric_category_and_s
         )
 
         with (
-            patch("lms_desktop.client.coursework.posting.save_record", side_effect=offline_error()),
+            patch("lms_desktop.client.courses.copier.save_record", side_effect=offline_error()),
             pytest.raises(InvalidInputError),
         ):
             await post()

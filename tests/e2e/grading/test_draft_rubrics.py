@@ -100,8 +100,8 @@ def test_copied_draft_keeps_its_records_hidden(classroom: Classroom) -> None:
         staff, student = classroom.instructor, classroom.students[0]
         await save_draft_with_records(classroom)
         plan = await copy.preview_copy(staff, course=classroom.course, days=0, setup_ms=None)
-        copied, result = await copy.copy_course(staff, plan=plan, content=COURSE)
-        assert not result.rejected
+        copied, failures = await copy.copy_course(staff, plan=plan, content=COURSE)
+        assert not failures
         await course.enrol(staff, course=copied, students=(student.person.number,))
         assert await disclosed_keys(student, copied) == [None, None]
         (draft,) = (each for each in await drafts.list_drafts(staff, course=copied) if each.content == TEST)

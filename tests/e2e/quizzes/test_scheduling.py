@@ -320,8 +320,8 @@ def test_course_copy_has_a_scheduled_quiz_once_with_its_category(classroom: Clas
         assert work is not None
         await store_scheme(staff, bank.course, SCHEME.with_rule(GradeItemRule(work.stable_id, None)), None)
         preview = await copy.preview_copy(staff, course=bank.course, days=0)
-        new, result = await copy.copy_course(staff, plan=preview, content=Course("Next year", "N", ""))
-        assert not result.rejected
+        new, failures = await copy.copy_course(staff, plan=preview, content=Course("Next year", "N", ""))
+        assert not failures
         (item,) = (item for item in (await load_plan(staff, new)).items if item.title == draft.title)
         assert item.quiz_draft is not None
         assert (item.plan_id, item.scheduled_at, item.quiz_draft.content.plan) == (SLOT, None, draft.plan)

@@ -47,6 +47,7 @@ from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook import changes, editing, grade_transfers, settings
@@ -619,11 +620,18 @@ class SchoolYear(RuleBasedStateMachine):
             return
         original, days = self._course_of(student), self.today * shift
         plan = await copy.preview_copy(self.staff, course=original.id, days=days, setup_ms=None)
-        number, result = await copy.copy_course(self.staff, plan=plan, content=COURSE)
-        assert not result.rejected
+        number, failures = await copy.copy_course(self.staff, plan=plan, content=COURSE)
+        assert not failures
         copied = await load_plan(self.staff, number)
         assert not (await publish_items(self.staff, copied, copied.items)).failed
         model = original.model.copy(days, bank_key=original.bank_key)
+        # Only holidays that precede every due date may be dropped.
+        late = (await load_scheme(self.staff, number)).late
+        kept = tuple(holiday.first - FIRST_DAY.toordinal() for holiday in late.holidays)
+        first_due = min(item.due for item in model.items.values())
+        relevant = {day for day in model.scheme.holidays if day >= first_due}
+        assert relevant <= set(kept) <= set(model.scheme.holidays)
+        model.scheme = model.scheme._replace(holidays=kept)
         await self._move(student, await self._add_course(number, model))
 
     @rule(student=STUDENTS, to=st.integers(0, MAX_COURSES - 1))
