@@ -1,7 +1,7 @@
 """Due dates across a user's courses, and their export as iCalendar (RFC 5545)."""
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
@@ -12,7 +12,11 @@ from lms_desktop.school.courses.assignments import AssignmentRow, list_assignmen
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.deadlines import MINUTE, NO_DUE_DATE, DeadlineSource
-from lms_desktop.school.submissions.submission_status import list_assignment_statuses, list_student_statuses
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    list_assignment_statuses,
+    list_student_statuses,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,25 +48,50 @@ async def load_calendar(session: Session) -> list[CalendarEntry]:
 
     A student's omit the work that they are exempt from. Staff get a further entry for each extended date.
     """
-    user_id, accommodations = session.person.number, await load_accommodations(session)
+    user_id = session.person.number
+    accommodations = await load_accommodations(session)
     own = {row.assignment: row for row in await session.query(list_student_statuses, user_id, accommodations)}
-    extended = {override.assignment for override in accommodations if override.until is not None}
     entries: list[CalendarEntry] = []
     for course in await session.query(list_courses, user_id):
         if course.archived or not (course.teaches or course.is_student):
             continue
-        for row in await session.query(list_assignments, course.course):
-            if row.archived or row.content.due == NO_DUE_DATE:
-                continue
-            entry, status = CalendarEntry(course, row, row.content.due), own.get(row.assignment)
-            if course.teaches:
-                entries.append(entry)
-                if row.assignment in extended:
-                    entries += await _load_extensions(session, entry, accommodations)
-            elif status is not None and not (status.exempt or status.is_waived or status.is_inactive):
-                is_done = bool(status.submission or status.released) and not status.needs_resubmission
-                entries.append(replace(entry, due=status.due, is_done=is_done))
+        due_dates = await _load_due_dates(session, course)
+        if course.teaches:
+            entries += await _with_extensions(session, due_dates, accommodations)
+        else:
+            entries += _for_student(due_dates, own)
     return sorted((entry for entry in entries if entry.due != NO_DUE_DATE), key=lambda entry: entry.due)
+
+
+async def _load_due_dates(session: Session, course: CourseRow) -> list[CalendarEntry]:
+    return [
+        CalendarEntry(course, row, row.content.due)
+        for row in await session.query(list_assignments, course.course)
+        if not row.archived and row.content.due != NO_DUE_DATE
+    ]
+
+
+def _for_student(
+    due_dates: Sequence[CalendarEntry], statuses: Mapping[int, SubmissionStatusRow]
+) -> Iterator[CalendarEntry]:
+    for entry in due_dates:
+        status = statuses.get(entry.row.assignment)
+        if status is None or status.exempt or status.is_waived or status.is_inactive:
+            continue
+        is_done = bool(status.submission or status.released) and not status.needs_resubmission
+        yield replace(entry, due=status.due, is_done=is_done)
+
+
+async def _with_extensions(
+    session: Session, due_dates: Sequence[CalendarEntry], accommodations: Accommodations
+) -> list[CalendarEntry]:
+    extended = {override.assignment for override in accommodations if override.until is not None}
+    entries = []
+    for entry in due_dates:
+        entries.append(entry)
+        if entry.row.assignment in extended:
+            entries += await _load_extensions(session, entry, accommodations)
+    return entries
 
 
 async def _load_extensions(
@@ -89,12 +118,12 @@ def to_icalendar(entries: Sequence[CalendarEntry], cluster_id: bytes, now_ms: in
     calendar.add("prodid", "-//LMS Desktop//Due dates//EN")
     calendar.add("version", "2.0")
     for entry in entries:
-        event, due = icalendar.Event(), datetime.fromtimestamp(entry.due // 1000, UTC)
+        event = icalendar.Event()
         suffix = f"-{entry.due}" if entry.students else ""
         event.add("uid", f"{cluster_id.hex()[:16]}-{entry.row.stable_id}{suffix}@lms-desktop")
         event.add("dtstamp", datetime.fromtimestamp(now_ms // 1000, UTC))
         event.add("sequence", now_ms // MINUTE)
-        event.add("dtstart", due)
+        event.add("dtstart", datetime.fromtimestamp(entry.due // 1000, UTC))
         details = ", ".join(filter(None, (entry.course.content.title, entry.note)))
         event.add("summary", f"{entry.row.content.title} ({details})")
         event.add("transp", "TRANSPARENT")

@@ -79,33 +79,13 @@ class SearchResult:
 
 async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
     """Load, decrypt and index everything that the user may search, up to `MAX_INDEX_ENTRIES`."""
-    user_id = session.person.number
-    is_student = session.person.role is Role.STUDENT
-    entries: list[SearchEntry] = []
-    statuses = await session.query(list_student_statuses, user_id, await load_accommodations(session))
+    statuses = await session.query(
+        list_student_statuses, session.person.number, await load_accommodations(session)
+    )
     unlisted = {status.assignment for status in statuses if not status.is_listed}
+    entries: list[SearchEntry] = []
     for course in sorted(await list_courses(session, archived=True), key=lambda course: course.archived):
-        entries.append(
-            _entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)
-        )
-        include_archived = course.is_staff or not is_student
-        for assignment in await session.query(list_assignments, course.course):
-            if include_archived or not (assignment.archived or assignment.assignment in unlisted):
-                entries.append(
-                    _entry(
-                        SearchKind.ASSIGNMENT,
-                        assignment.assignment,
-                        course,
-                        assignment.content.title,
-                        assignment.content.text,
-                    )
-                )
-        for material in await session.query(list_materials, course.course, user_id):
-            if include_archived or not material.archived:
-                content = material.content
-                names = [] if content.files is None else [file.name for file in content.files.files]
-                text = "\n\n".join([content.text, *names, content.link])
-                entries.append(_entry(SearchKind.MATERIAL, material.material, course, content.title, text))
+        entries += await _content_entries(session, course, unlisted)
         entries += await _discussion_entries(session, course)
         entries += await _people_entries(session, course)
     if session.person.role is Role.ADMINISTRATOR:
@@ -113,21 +93,9 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
             entries.append(
                 SearchEntry(SearchKind.PERSON, person.person, 0, "", person.name, person.username, False)
             )
-    if is_student:
+    if session.person.role is Role.STUDENT:
         entries += await _own_question_entries(session)
-    for announcement in await list_own_announcements(session):
-        if not announcement.withdrawn:
-            entries.append(
-                SearchEntry(
-                    SearchKind.ANNOUNCEMENT,
-                    announcement.announcement,
-                    announcement.course,
-                    announcement.course_title,
-                    announcement.content.title,
-                    announcement.content.text,
-                    announcement.can_edit,
-                )
-            )
+    entries += await _announcement_entries(session)
     return await asyncio.to_thread(index_entries, entries[:MAX_INDEX_ENTRIES])
 
 
@@ -189,6 +157,39 @@ def _excerpt(text: str, term: str) -> str:
 
 def _entry(kind: SearchKind, number: int, course: CourseRow, title: str, text: str) -> SearchEntry:
     return SearchEntry(kind, number, course.course, course.content.title, title, text, course.teaches)
+
+
+async def _content_entries(session: Session, course: CourseRow, unlisted: set[int]) -> list[SearchEntry]:
+    """Return a course, its assignments and its materials. Students get no archived or `unlisted` ones."""
+    sees_everything = course.is_staff or session.person.role is not Role.STUDENT
+    entries = [_entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)]
+    for row in await session.query(list_assignments, course.course):
+        if sees_everything or not (row.archived or row.assignment in unlisted):
+            title = row.content.title
+            entries.append(_entry(SearchKind.ASSIGNMENT, row.assignment, course, title, row.content.text))
+    for material in await session.query(list_materials, course.course, session.person.number):
+        if sees_everything or not material.archived:
+            content = material.content
+            names = [] if content.files is None else [file.name for file in content.files.files]
+            text = "\n\n".join([content.text, *names, content.link])
+            entries.append(_entry(SearchKind.MATERIAL, material.material, course, content.title, text))
+    return entries
+
+
+async def _announcement_entries(session: Session) -> list[SearchEntry]:
+    return [
+        SearchEntry(
+            SearchKind.ANNOUNCEMENT,
+            row.announcement,
+            row.course,
+            row.course_title,
+            row.content.title,
+            row.content.text,
+            row.can_edit,
+        )
+        for row in await list_own_announcements(session)
+        if not row.withdrawn
+    ]
 
 
 async def _people_entries(session: Session, course: CourseRow) -> list[SearchEntry]:

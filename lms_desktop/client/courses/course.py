@@ -1,7 +1,7 @@
 """Create, query and edit courses, their enrolments, materials and assignments."""
 
 import dataclasses
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -77,6 +77,7 @@ from lms_desktop.school.submissions.submission_status import (
 )
 
 R = TypeVar("R", bound=Row)
+Archivable = TypeVar("Archivable", MaterialRow, AssignmentRow)
 
 
 @dataclass(frozen=True, slots=True)
@@ -135,44 +136,58 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
     Raises:
         InvalidInputError: The course has not been replicated to this machine.
     """
-    row, user_id = await get_course(session, course), session.person.number
+    row = await get_course(session, course)
+    user_id = session.person.number
     can_view_progress = row.teaches or session.person.role is Role.ADMINISTRATOR
     people = await session.query(list_members, course)
     accommodations = await load_accommodations(session)
-    progress_rows = (
-        await session.query(list_course_progress, course, user_id, accommodations)
-        if can_view_progress
-        else []
-    )
-    progress = {item.student: item for item in progress_rows}
-    statuses = (
-        [] if can_view_progress else await session.query(list_student_statuses, user_id, accommodations)
-    )
+    progress: dict[int, ProgressRow] = {}
+    statuses: dict[int, SubmissionStatusRow] = {}
+    if can_view_progress:
+        progress_rows = await session.query(list_course_progress, course, user_id, accommodations)
+        progress = {item.student: item for item in progress_rows}
+    else:
+        status_rows = await session.query(list_student_statuses, user_id, accommodations)
+        statuses = {status.assignment: status for status in status_rows}
     materials = await session.query(list_materials, course, user_id)
     assignments = await session.query(list_assignments, course)
-    announcement_rows = await list_announcements(session, course)
-    if not (row.teaches or row.is_student):  # Nothing is unread for a visiting administrator.
-        announcement_rows = [replace(item, new=False) for item in announcement_rows]
-    members: tuple[MemberRow, ...] = ()
-    if can_view_progress:
-        members = (
-            *(item for item in people if item.staff),
-            *await session.query(list_assistants, course),
-            *(item for item in people if not item.staff and item.person in progress),
-        )
+    announcements = await _load_announcements(session, row)
+    members = await _load_members(session, course, people, progress) if can_view_progress else ()
     return CourseDetails(
-        row,
-        tuple(item for item in materials if row.is_staff or not item.archived),
-        tuple(await session.query(list_sections, course)),
-        tuple(item for item in assignments if row.is_staff or not item.archived),
-        {status.assignment: status for status in statuses},
-        tuple(await session.query(list_groups, course)) if can_view_progress else (),
-        members,
-        progress,
-        tuple(item.name for item in people if item.staff),
-        tuple(announcement_rows),
-        await list_drafts(session, course=course) if row.is_staff else (),
-        get_last_deadlines(assignments, accommodations),
+        row=row,
+        materials=_visible(row, materials),
+        sections=tuple(await session.query(list_sections, course)),
+        assignments=_visible(row, assignments),
+        statuses=statuses,
+        groups=tuple(await session.query(list_groups, course)) if can_view_progress else (),
+        members=members,
+        progress=progress,
+        instructors=tuple(item.name for item in people if item.staff),
+        announcements=announcements,
+        drafts=await list_drafts(session, course=course) if row.is_staff else (),
+        last_deadlines=get_last_deadlines(assignments, accommodations),
+    )
+
+
+def _visible(course: CourseRow, items: Iterable[Archivable]) -> tuple[Archivable, ...]:
+    return tuple(item for item in items if course.is_staff or not item.archived)
+
+
+async def _load_announcements(session: Session, course: CourseRow) -> tuple[AnnouncementRow, ...]:
+    rows = await list_announcements(session, course.course)
+    if course.teaches or course.is_student:
+        return tuple(rows)
+    return tuple(replace(row, new=False) for row in rows)  # Nothing is unread for a visiting administrator.
+
+
+async def _load_members(
+    session: Session, course: int, people: Sequence[MemberRow], students: Container[int]
+) -> tuple[MemberRow, ...]:
+    """Return the instructors, the teaching assistants, and then those of `people` who are in `students`."""
+    return (
+        *(member for member in people if member.staff),
+        *await session.query(list_assistants, course),
+        *(member for member in people if not member.staff and member.person in students),
     )
 
 
@@ -201,7 +216,8 @@ async def load_course_header(session: Session, course: int) -> CourseHeader:
 
 async def reload_progress(session: Session, details: CourseDetails, changes: ChangeSet) -> CourseDetails:
     """Update `details.progress` after student activity, querying only the affected students."""
-    course, user_id = details.row.course, session.person.number
+    course = details.row.course
+    user_id = session.person.number
     accommodations = await load_accommodations(session)
     progress = dict(details.progress)
     for student in progress.keys() & (changes.students or ()):

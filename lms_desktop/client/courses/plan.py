@@ -1,6 +1,6 @@
 """Loads a course's plan with the user's drafts or progress."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -178,7 +178,8 @@ class Plan:
     def after_move(self, items: Sequence[int], place: Placement) -> "Plan":
         """Return the plan as it will be once the corresponding `placement.move` commits."""
         entries = {item.plan_id: item.row.is_section for item in self.items}
-        moved, current = [], NO_SECTION
+        moved = []
+        current = NO_SECTION
         for plan_id in order_after_move(
             entries, [i for i in items if i in entries], place.section, place.before
         ):
@@ -203,12 +204,17 @@ class Plan:
         Args:
             items: In order, and either all sections or none.
         """
-        edge, sections = items[0 if direction < 0 else -1], list(self.contents)
-        section, siblings = None if edge.row.is_section else edge.section, self.siblings(edge)
+        edge = items[0 if direction < 0 else -1]
+        section = None if edge.row.is_section else edge.section
+        siblings = self.siblings(edge)
         passed = siblings.index(edge.plan_id) + direction
         if 0 <= passed < len(siblings):
             return Placement(section=section, before=[*siblings, None][passed + (direction > 0)])
-        if section is None or not 0 <= (index := sections.index(section) + direction) < len(sections):
+        if section is None:
+            return None
+        sections = list(self.contents)
+        index = sections.index(section) + direction
+        if not 0 <= index < len(sections):
             return None
         contents = self.contents[sections[index]]
         return Placement(
@@ -234,12 +240,14 @@ async def load_plan(session: Session, course: int) -> Plan:
 
 async def load_published_plan(session: Session, course: CourseRow) -> Plan:
     """Load the plan as students see it. A draft section appears, unnamed, only if it has published items."""
-    user, statuses = session.person.number, {}
+    user = session.person.number
+    statuses = {}
     if course.is_student:
         own = await session.query(list_student_statuses, user, await load_accommodations(session))
         statuses = {status.assignment: status for status in own}
     unlisted = {number for number, status in statuses.items() if not status.is_listed}
-    items, section = [], NO_SECTION
+    items = []
+    section = NO_SECTION
     for row in await session.query(list_plan_items, course.course, user):
         if row.is_section:
             section = row.plan_id
@@ -257,39 +265,61 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
     readable: dict[int, Draft[Any]] = {
         draft.number: draft for draft in await drafts.list_drafts(session, course=course.course)
     }
-    records = {row.record for row in rows if row.record}
-    quizzes = {
-        quiz.row.slot: quiz
-        for quiz in await load_records(session, QuizDraft, course=course.course, skip_locked=True)
-        if quiz.content.published_as not in records
-    }
-    erased = set()
-    if any(row.record and row.summary is None and row.record not in readable for row in rows):
-        stored = await session.query(list_drafts, course.course)
-        erased = {row.draft for row in stored if row.ciphertext == ERASED_CIPHERTEXT}
-    erased |= {draft.number for draft in readable.values() if draft.is_quiz}  # unless it has a `QuizDraft`
+    quizzes = await _load_unpublished_quizzes(session, course.course, rows)
+    erased = await _find_erased_drafts(session, course.course, rows, readable)
     placed = {row.plan_id for row in rows}
-    items, section = [], NO_SECTION
-    for row in (*rows, *(PlanItemRow(slot) for slot in quizzes if slot not in placed)):
-        section = row.plan_id if row.is_section else section
+    unplaced = [PlanItemRow(slot) for slot in quizzes if slot not in placed]
+    items = []
+    section = NO_SECTION
+    for row in (*rows, *unplaced):
+        if row.is_section:
+            section = row.plan_id
         draft = readable.get(row.record)
-        quiz = quizzes.get(row.plan_id)
-        if row.summary is not None:
-            items.append(PlanItem(row, row.summary, section))
-        elif draft and not draft.is_quiz:
-            items.append(PlanItem(row, summarise(draft.content), section, draft))
-        elif quiz and (draft or not row.record):
-            items.append(
-                PlanItem(row, _summarise_quiz(quiz.content), section, draft or quiz, quiz_draft=quiz)
-            )
-        elif row.record:
-            kind = ItemKind.SECTION if row.is_section else ItemKind.PAGE
-            items.append(
-                PlanItem(
-                    row, ItemSummary(kind, _("Draft not available")), section, is_erased=row.record in erased
-                )
-            )
+        item = _staff_item(row, section, draft, quizzes.get(row.plan_id), is_erased=row.record in erased)
+        if item is not None:
+            items.append(item)
     return Plan(course, tuple(items))
+
+
+async def _load_unpublished_quizzes(
+    session: Session, course: int, rows: Sequence[PlanItemRow]
+) -> dict[int, LoadedRecord[QuizDraft]]:
+    """Return them by plan ID."""
+    records = {row.record for row in rows if row.record}
+    quizzes = await load_records(session, QuizDraft, course=course, skip_locked=True)
+    return {quiz.row.slot: quiz for quiz in quizzes if quiz.content.published_as not in records}
+
+
+async def _find_erased_drafts(
+    session: Session, course: int, rows: Sequence[PlanItemRow], readable: Mapping[int, Draft[Any]]
+) -> set[int]:
+    """Return the drafts that count as erased if they cannot be shown. A quiz's needs its `QuizDraft`."""
+    erased = {draft.number for draft in readable.values() if draft.is_quiz}
+    if any(row.record and row.summary is None and row.record not in readable for row in rows):
+        stored = await session.query(list_drafts, course)
+        erased |= {row.draft for row in stored if row.ciphertext == ERASED_CIPHERTEXT}
+    return erased
+
+
+def _staff_item(
+    row: PlanItemRow,
+    section: int,
+    draft: Draft[Any] | None,
+    quiz: LoadedRecord[QuizDraft] | None,
+    *,
+    is_erased: bool,
+) -> PlanItem | None:
+    """Return what instructors see of an entry, or None if it only holds a place."""
+    if row.summary is not None:
+        return PlanItem(row, row.summary, section)
+    if draft and not draft.is_quiz:
+        return PlanItem(row, summarise(draft.content), section, draft)
+    if quiz and (draft or not row.record):
+        return PlanItem(row, _summarise_quiz(quiz.content), section, draft or quiz, quiz_draft=quiz)
+    if row.record:
+        kind = ItemKind.SECTION if row.is_section else ItemKind.PAGE
+        return PlanItem(row, ItemSummary(kind, _("Draft not available")), section, is_erased=is_erased)
+    return None
 
 
 def _summarise_quiz(quiz: QuizDraft) -> ItemSummary:

@@ -57,12 +57,15 @@ class CellEdit(NamedTuple):
 
 def mark_text(mark: GradeMark) -> str:
     """Return what one would type to enter this grade."""
-    return EXEMPT_MARKER if mark.exempt else "" if mark.points is None else format_points(mark.points)
+    if mark.exempt:
+        return EXEMPT_MARKER
+    return "" if mark.points is None else format_points(mark.points)
 
 
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
     """Read points, Complete, Incomplete, EX or a blank. The override takes a percentage or scale grade."""
-    item, text = book.columns[column], text.strip()
+    item = book.columns[column]
+    text = text.strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
     if not book.can_edit(item):
         return edit._replace(error=_("You cannot change this column."))
@@ -92,22 +95,12 @@ def parse_paste(book: Gradebook, text: str, *, row: int, column: int) -> list[Ce
     Raises:
         InvalidInputError: The text is not a table, or does not fit.
     """
-    try:
-        rows = [cells or [""] for cells in csv.reader(io.StringIO(text.rstrip(), newline=""), "excel-tab")]
-    except csv.Error as error:
-        raise InvalidInputError(_("The clipboard does not contain spreadsheet cells.")) from error
-    if sum(map(len, rows)) > MAX_PASTED_CELLS:
-        raise InvalidInputError(_("Paste at most {n} cells at a time.").format(n=MAX_PASTED_CELLS))
-    people = PersonMatcher(book.lines)
-    matches = [people.by_username(cells[0].strip()) or people.by_name(cells[0]) for cells in rows]
-    is_keyed = any(
-        match and len(cells) > 1 and parse_edit(book, match[0], column, cells[0]).error  # not also a score
-        for match, cells in zip(matches, rows, strict=True)
-    )
-    if not is_keyed:
-        matches = [(line,) for line in book.lines[row : row + len(rows)]]
-    first = int(is_keyed)
-    if len(matches) < len(rows) or column + max(map(len, rows), default=0) - first > len(book.columns):
+    rows = _read_cells(text)
+    named = _match_names(book, rows, column)
+    matches = named or [(line,) for line in book.lines[row : row + len(rows)]]
+    first_value = 1 if named else 0
+    width = max(map(len, rows), default=0) - first_value
+    if len(matches) < len(rows) or column + width > len(book.columns):
         raise InvalidInputError(
             _("The copied cells do not fit in the gradebook."),
             hint=_("Select the top left cell of the range and paste again."),
@@ -115,15 +108,40 @@ def parse_paste(book: Gradebook, text: str, *, row: int, column: int) -> list[Ce
     counts = Counter(match[0].student for match in matches if len(match) == 1)
     edits = []
     for match, cells in zip(matches, rows, strict=True):
-        values = [(number, value) for number, value in enumerate(cells[first:], column) if value.strip()]
-        if len(match) == 1 and counts[match[0].student] == 1:
-            edits += [parse_edit(book, match[0], number, value) for number, value in values]
-        else:
-            reason = _("This name appears more than once.") if match else _("No student has this name.")
-            edits += [
-                CellEdit(0, cells[0], book.columns[number], value, error=reason) for number, value in values
-            ]
+        is_unique = len(match) == 1 and counts[match[0].student] == 1
+        for number, value in enumerate(cells[first_value:], column):
+            if not value.strip():
+                continue
+            if is_unique:
+                edits.append(parse_edit(book, match[0], number, value))
+            else:
+                reason = _("This name appears more than once.") if match else _("No student has this name.")
+                edits.append(CellEdit(0, cells[0], book.columns[number], value, error=reason))
     return edits
+
+
+def _read_cells(text: str) -> list[list[str]]:
+    """Parse tab-separated text into rows of at least one cell."""
+    try:
+        rows = [cells or [""] for cells in csv.reader(io.StringIO(text.rstrip(), newline=""), "excel-tab")]
+    except csv.Error as error:
+        raise InvalidInputError(_("The clipboard does not contain spreadsheet cells.")) from error
+    if sum(map(len, rows)) > MAX_PASTED_CELLS:
+        raise InvalidInputError(_("Paste at most {n} cells at a time.").format(n=MAX_PASTED_CELLS))
+    return rows
+
+
+def _match_names(
+    book: Gradebook, rows: Sequence[list[str]], column: int
+) -> list[tuple[GradebookLine, ...]] | None:
+    """Return the students whom each row's first cell names, or None unless that column holds names."""
+    people = PersonMatcher(book.lines)
+    matches = [people.by_username(cells[0].strip()) or people.by_name(cells[0]) for cells in rows]
+    has_names = any(
+        match and len(cells) > 1 and parse_edit(book, match[0], column, cells[0]).error  # not also a score
+        for match, cells in zip(matches, rows, strict=True)
+    )
+    return matches if has_names else None
 
 
 def immediate_edits(edits: Sequence[CellEdit]) -> list[changes.Edit]:

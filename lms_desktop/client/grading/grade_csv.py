@@ -236,7 +236,8 @@ async def import_grades(
 def _validate_row(
     number: int, line: dict[str, str], candidates: tuple[GradingRow, ...], is_duplicate: bool
 ) -> ImportLine:
-    username, name = line.get("username", ""), line.get("name", "")
+    username = line.get("username", "")
+    name = line.get("name", "")
     student = candidates[0] if len(candidates) == 1 else None
     before = (student and student.latest_grade) or GradeContent()
 
@@ -246,11 +247,7 @@ def _validate_row(
 
     rejected = ImportState.REJECTED
     if student is None:
-        usernames = ", ".join(candidate.username for candidate in candidates)
-        note = _("This username matches several students: {usernames}.").format(usernames=usernames)
-        return result(
-            rejected, before, note if candidates else _("No student in this course has this username.")
-        )
+        return result(rejected, before, _describe_unmatched(candidates))
     if is_duplicate:
         return result(rejected, before, _("This username appears in more than one row."))
     if name and not PersonMatcher((student,)).by_name(name):
@@ -264,16 +261,32 @@ def _validate_row(
         return result(ImportState.SAME, before)
     if "grade_id" in line and line["grade_id"].removeprefix(_GRADE_ID_PREFIX) != str(student.grade or ""):
         return result(ImportState.STALE, before, _("The grade has changed since this file was exported."))
-    warning = ""
-    if "version" in line:
-        version, counted = line["version"], student.submission
-        try:
-            student, warning = student.for_version(int(version) if version else None)
-        except (KeyError, ValueError):
-            return result(rejected, before, _("This student has no submission with that version number."))
-        if student.grade and student.submission != counted:
-            warning = " ".join(filter(None, (_("This changes which version counts."), warning)))
+    try:
+        student, warning = _for_listed_version(student, line)
+    except (KeyError, ValueError):
+        return result(rejected, before, _("This student has no submission with that version number."))
     return result(ImportState.CHANGE, after, warning)
+
+
+def _describe_unmatched(candidates: tuple[GradingRow, ...]) -> str:
+    if not candidates:
+        return _("No student in this course has this username.")
+    usernames = ", ".join(candidate.username for candidate in candidates)
+    return _("This username matches several students: {usernames}.").format(usernames=usernames)
+
+
+def _for_listed_version(student: GradingRow, line: dict[str, str]) -> tuple[GradingRow, str]:
+    """Return the row for the version that a line names, if any, and a warning.
+
+    Raises:
+        KeyError, ValueError: There is no such version.
+    """
+    if "version" not in line:
+        return student, ""
+    row, warning = student.for_version(int(line["version"]) if line["version"] else None)
+    if row.grade and row.submission != student.submission:
+        warning = " ".join(filter(None, (_("This changes which version counts."), warning)))
+    return row, warning
 
 
 def _apply_row(line: dict[str, str], before: GradeContent, maximum: int) -> GradeContent:

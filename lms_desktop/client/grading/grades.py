@@ -16,7 +16,8 @@ from typing import Annotated
 
 from msgspec.structs import asdict, replace
 
-from lms_desktop.assessment.rubrics import Rubric, RubricAssessment
+from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores
+from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_assignment, get_course
@@ -303,96 +304,183 @@ async def load_grading_list(
     """
     row = await get_assignment(session, assignment)
     course = await get_course(session, row.course)
-    grader, student_allowances = session.person.number, await load_accommodations(session)
     only = None if students is None else tuple(students)
-    statuses = await session.query(
-        list_assignment_statuses, assignment, grader, student_allowances, only, tuple(former)
-    )
-    statuses = await excuse_granted_time(session, statuses)
-    submissions = await session.query(list_assignment_submissions, assignment, student_allowances, only)
-    versions: dict[int, list[SubmissionRow]] = {}
-    for version in await excuse_granted_time(session, submissions):
-        versions.setdefault(version.student, []).append(version)
-    # By ID, because a grade may have been replaced since the statuses were read.
-    named = {grade for status in statuses for grade in (status.grade, status.released) if grade}
-    grades = {grade.grade: grade for grade in await session.query(list_grades_by_id, tuple(named))}
-    decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
-    errors = {
-        key: str(result)
-        for key, result in zip(grades, decrypted, strict=True)
-        if isinstance(result, CannotDecryptError)
-    }
-    scale = statuses[0].scale if statuses else row.content.scale
-    contents = {
-        key: grade_or_blank(result).at_scale(scale) for key, result in zip(grades, decrypted, strict=True)
-    }
-    members = {member.person for member in await _members_with_keys(session, row.course, only)}
+    statuses, versions = await _load_work(session, assignment, only, tuple(former))
+    grades = await _load_stored_grades(session, row, statuses)
+    members = await _members_with_keys(session, row.course, only)
     uncommitted = await session.uncommitted_ids()
-    rows = []
-    current_submissions = {status.submission for status in statuses}
-    files = dict(previous.files) if previous is not None else {}
-    new = current_submissions - files.keys()
-    files |= await load_file_lists(
-        session,
-        [version for history in versions.values() for version in history if version.submission in new],
-    )
-    required = row.content.required_files
-    missing_files = await asyncio.to_thread(
-        lambda: {
-            key: find_missing_files(required, file_list)
-            for key, file_list in files.items()
-            if key in current_submissions
-        }
-    )
-    generated = dict(previous.generated) if previous is not None else {}
-    generated |= await asyncio.to_thread(
-        lambda: {key: classify_paths(file.name for file in files[key]) for key in files if key in new}
-    )
+    files = await _load_submitted_files(session, row, statuses, versions, previous)
     rubric = await load_rubric(session, course=row.course, assignment=assignment)
     concurrent = await load_concurrent_scores(session, [assignment], (status.student for status in statuses))
     regrades = await load_regrades(session, course=row.course, assignment=assignment)
-    drafted = await find_grade_forms(session, assignment, [status.student for status in statuses])
-    for status in statuses:
-        grade, stored = grades.get(status.grade or 0), contents.get(status.grade or 0)
-        draft = (
-            await load_grade_form_if_newer(
-                session,
-                assignment=assignment,
-                student=status.student,
-                grade=status.grade,
-                uncommitted=uncommitted,
-            )
-            if status.student in drafted
-            else None
+    builder = _RowBuilder(
+        assignment=row,
+        grader=session.person.number,
+        versions=versions,
+        grades=grades,
+        autosaves=await _load_autosaves(session, assignment, statuses, uncommitted),
+        signed_in={member.person for member in members},
+        missing_files=files.missing,
+        rubric=rubric,
+        concurrent_scores=concurrent,
+        regrades=regrades,
+    )
+    rows = tuple(map(builder.build, statuses))
+    return GradingList(row, course, rows, files.lists, files.generated, rubric, regrades)
+
+
+async def _load_work(
+    session: Session, assignment: int, only: IdFilter, former: tuple[int, ...]
+) -> tuple[Sequence[SubmissionStatusRow], dict[int, list[SubmissionRow]]]:
+    """Return the students' statuses, and their submissions by student."""
+    accommodations = await load_accommodations(session)
+    statuses = await session.query(
+        list_assignment_statuses, assignment, session.person.number, accommodations, only, former
+    )
+    statuses = await excuse_granted_time(session, statuses)
+    submissions = await session.query(list_assignment_submissions, assignment, accommodations, only)
+    versions: dict[int, list[SubmissionRow]] = {}
+    for version in await excuse_granted_time(session, submissions):
+        versions.setdefault(version.student, []).append(version)
+    return statuses, versions
+
+
+@dataclass(frozen=True, slots=True)
+class _StoredGrades:
+    """The latest and released grades by ID. `contents` are at `scale`, and blank if there is an error."""
+
+    rows: dict[int, GradeRow]
+    contents: dict[int, GradeContent]
+    errors: dict[int, str]
+    scale: PointScale
+
+
+async def _load_stored_grades(
+    session: Session, assignment: AssignmentRow, statuses: Sequence[SubmissionStatusRow]
+) -> _StoredGrades:
+    # By ID, because a grade may have been replaced since the statuses were read.
+    named = {grade for status in statuses for grade in (status.grade, status.released) if grade}
+    rows = {row.grade: row for row in await session.query(list_grades_by_id, tuple(named))}
+    decrypted = await session.decryptor.decrypt_all_as_staff(list(rows.values()), GradeContent)
+    scale = statuses[0].scale if statuses else assignment.content.scale
+    contents = {}
+    errors = {}
+    for grade, result in zip(rows, decrypted, strict=True):
+        contents[grade] = grade_or_blank(result).at_scale(scale)
+        if isinstance(result, CannotDecryptError):
+            errors[grade] = str(result)
+    return _StoredGrades(rows, contents, errors, scale)
+
+
+@dataclass(frozen=True, slots=True)
+class _SubmittedFiles:
+    """By submission ID: its files, the generated ones among them, and the required ones that it lacks."""
+
+    lists: dict[int, tuple[FileEntry, ...]]
+    generated: dict[int, Collection[str]]
+    missing: dict[int, tuple[RequiredFile, ...]]
+
+
+async def _load_submitted_files(
+    session: Session,
+    assignment: AssignmentRow,
+    statuses: Sequence[SubmissionStatusRow],
+    versions: Mapping[int, Sequence[SubmissionRow]],
+    previous: GradingList | None,
+) -> _SubmittedFiles:
+    """Add the current submissions to those that `previous` has."""
+    lists = dict(previous.files) if previous is not None else {}
+    generated = dict(previous.generated) if previous is not None else {}
+    current = {status.submission for status in statuses}
+    new = current - lists.keys()
+    unlisted = [version for history in versions.values() for version in history if version.submission in new]
+    lists |= await load_file_lists(session, unlisted)
+    required = assignment.content.required_files
+
+    def find_missing() -> dict[int, tuple[RequiredFile, ...]]:
+        return {key: find_missing_files(required, files) for key, files in lists.items() if key in current}
+
+    def find_generated() -> dict[int, Collection[str]]:
+        return {
+            key: classify_paths(file.name for file in files) for key, files in lists.items() if key in new
+        }
+
+    missing = await asyncio.to_thread(find_missing)
+    generated |= await asyncio.to_thread(find_generated)
+    return _SubmittedFiles(lists, generated, missing)
+
+
+async def _load_autosaves(
+    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow], uncommitted: frozenset[int]
+) -> dict[int, SavedGradeForm | None]:
+    """Return, by student, the forms on this computer that are newer than the saved grade."""
+    students = await find_grade_forms(session, assignment, [status.student for status in statuses])
+    return {
+        status.student: await load_grade_form_if_newer(
+            session,
+            assignment=assignment,
+            student=status.student,
+            grade=status.grade,
+            uncommitted=uncommitted,
         )
-        saved = stored and rescore_grade(
-            stored, status.points, rubric, concurrent.get((assignment, status.student), ())
-        )
-        local = None
-        if draft is not None:
-            local = rescore_grade(
-                draft.content.at_scale(scale), status.points, rubric, saved.scores if saved else ()
-            )
+        for status in statuses
+        if status.student in students
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class _RowBuilder:
+    """Combines what `load_grading_list` has loaded into one row per student."""
+
+    assignment: AssignmentRow
+    grader: int
+    versions: Mapping[int, Sequence[SubmissionRow]]
+    grades: _StoredGrades
+    autosaves: Mapping[int, SavedGradeForm | None]
+    signed_in: set[int]
+    missing_files: Mapping[int, tuple[RequiredFile, ...]]
+    rubric: Rubric | None
+    concurrent_scores: Mapping[tuple[int, int], Scores]
+    regrades: Regrades
+
+    def build(self, status: SubmissionStatusRow) -> GradingRow:
+        grades = self.grades
+        grade = grades.rows.get(status.grade or 0)
+        stored = grades.contents.get(status.grade or 0)
+        concurrent = self.concurrent_scores.get((self.assignment.assignment, status.student), ())
+        saved = stored and rescore_grade(stored, status.points, self.rubric, concurrent)
         saved_choice = _saved_choice(status, grade)
-        choice = draft.choice if draft and draft.choice else saved_choice
-        student = GradingRow(
+        autosaved, choice = self._read_autosave(status, saved, saved_choice)
+        row = GradingRow(
             **asdict(status),
-            versions=tuple(versions.get(status.student, ())),
+            versions=tuple(self.versions.get(status.student, ())),
             saved_grade=saved,
-            decryption_error=errors.get(status.grade or 0, ""),
-            other_grader_row=None if grade is None or grade.author == grader else grade,
-            autosaved=None if (local, choice) == (saved, saved_choice) else local,
-            released_grade=contents.get(status.released or 0),
-            has_signed_in=status.student in members,
-            missing_files=missing_files.get(status.submission or 0, ()),
-            is_rescored=saved != stored and status.grade not in errors,
-            has_rubric=rubric is not None,
-            released_submission=grades[status.released].submission if status.released else None,
-            has_regrade_request=bool(regrades.open_threads(status.student)),
+            decryption_error=grades.errors.get(status.grade or 0, ""),
+            other_grader_row=None if grade is None or grade.author == self.grader else grade,
+            autosaved=autosaved,
+            released_grade=grades.contents.get(status.released or 0),
+            has_signed_in=status.student in self.signed_in,
+            missing_files=self.missing_files.get(status.submission or 0, ()),
+            is_rescored=saved != stored and status.grade not in grades.errors,
+            has_rubric=self.rubric is not None,
+            released_submission=grades.rows[status.released].submission if status.released else None,
+            has_regrade_request=bool(self.regrades.open_threads(status.student)),
             saved_choice=saved_choice,
         )
-        rows.append(_with_counted_version(student, choice, is_quiz=row.quiz is not None))
-    return GradingList(row, course, tuple(rows), files, generated, rubric, regrades)
+        return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
+
+    def _read_autosave(
+        self, status: SubmissionStatusRow, saved: GradeContent | None, saved_choice: VersionChoice
+    ) -> tuple[GradeContent | None, VersionChoice]:
+        """Return the autosaved grade unless it equals the saved one, and the version of the latest grade."""
+        form = self.autosaves.get(status.student)
+        if form is None:
+            return None, saved_choice
+        content = form.content.at_scale(self.grades.scale)
+        autosaved = rescore_grade(content, status.points, self.rubric, saved.scores if saved else ())
+        choice = form.choice or saved_choice
+        is_saved = autosaved == saved and choice == saved_choice
+        return (None if is_saved else autosaved), choice
 
 
 def _saved_choice(status: SubmissionStatusRow, grade: GradeRow | None) -> VersionChoice:
@@ -432,7 +520,8 @@ async def reload_grading_rows(
     session: Session, grading_list: GradingList, students: Collection[int]
 ) -> GradingList:
     """Return the list with fresh rows for `students`. Reload it all if one of them has joined or left."""
-    assignment, rows = grading_list.row.assignment, {row.student: row for row in grading_list.rows}
+    assignment = grading_list.row.assignment
+    rows = {row.student: row for row in grading_list.rows}
     fresh = await load_grading_list(
         session, assignment=assignment, previous=grading_list, students=students, former=rows
     )
@@ -937,7 +1026,7 @@ def _typed_part(draft: SavedGradeForm | None) -> object:
     return None if draft is None else (draft.content, draft.choice)
 
 
-def _withhold_reason(row: GradingRow) -> str:
+def _withhold_reason(row: GradingRow) -> str:  # noqa: C901  # a flat list of reasons, in order of precedence
     """Return why a grade cannot be released, or an empty string if it can."""
     if row.saved_grade is None:
         return _("no grade yet")

@@ -1,7 +1,7 @@
 """Tests submissions in a staff member's app, and fills the rubric of their draft grades."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
 from lms_desktop.assessment.rubrics import Criterion, Rubric
@@ -77,40 +77,72 @@ async def save_results(
 
 
 async def _save(session: Session, line: AutogradeLine, rubric: Rubric, overwrite: bool) -> AutogradeState:
-    assignment = line.row.assignment
-    grading_list = await load_grading_list(session, assignment=assignment, students=[line.row.student])
+    row, version = await _reload_row(session, line.row)
+    grade = row.latest_grade or GradeContent()
+    replaces_grading = False
+    if row.is_outdated:  # saving would pass the whole grade off as one for the new version
+        replaces_grading = row.has_autosave or _has_manual_grading(grade) or _is_staff_decision(row, version)
+        grade = GradeContent()
+        row = row.with_choice(VersionChoice(version.submission))
+    update = _compare_scores(grade, line.results, rubric)
+    if update.scores:
+        if (replaces_grading or update.has_conflict) and not overwrite:
+            return AutogradeState.KEPT
+        await save_criterion_scores(
+            session, assignment=line.row.assignment, row=row, rubric=rubric, scores=update.scores
+        )
+    if update.is_edited:
+        return AutogradeState.EDITED
+    return AutogradeState.SAVED if len(points_range(line.results, rubric)) == 1 else AutogradeState.MANUAL
+
+
+async def _reload_row(session: Session, old: GradingRow) -> tuple[GradingRow, SubmissionRow]:
+    """Return the student's current row and the version to grade. Raises unless that is the tested one."""
+    grading_list = await load_grading_list(session, assignment=old.assignment, students=[old.student])
     row = next(iter(grading_list.rows), None)
     version = None if row is None else row.version_to_grade
-    tested = line.row.version_to_grade
+    tested = old.version_to_grade
     if row is None or version is None or tested is None or version.submission != tested.submission:
         raise ClientError(_("The submission has changed."), hint=_("Autograde again."))
     if row.decryption_error:
         raise ClientError(row.decryption_error)
-    grade, scores, has_conflict = row.latest_grade or GradeContent(), {}, False
-    if row.is_outdated:  # saving would pass the whole grade off as one for the new version
-        has_conflict = row.has_autosave or _has_manual_grading(grade) or _is_staff_decision(row, version)
-        grade = GradeContent()
-        row = row.with_choice(VersionChoice(version.submission))
-    has_typed_total, is_edited = manual_part(grade)[0].points is not None, False
-    for criterion, results in _by_criterion(line.results, rubric).items():
-        points = score(results, criterion.points)
+    return row, version
+
+
+@dataclass(slots=True)
+class _ScoreUpdate:
+    """What test results would change in a grade.
+
+    Attributes:
+        scores: (points, comment) by ID, for the criteria that no grader has scored.
+        has_conflict: Saving them would change a score.
+        is_edited: A grader's score differs from the tests'.
+    """
+
+    scores: dict[int, tuple[int | None, str]] = field(default_factory=dict)
+    has_conflict: bool = False
+    is_edited: bool = False
+
+
+def _compare_scores(grade: GradeContent, results: Sequence[CaseResult], rubric: Rubric) -> _ScoreUpdate:
+    manual, _adjustment = manual_part(grade)
+    has_typed_total = manual.points is not None
+    update = _ScoreUpdate()
+    for criterion, criterion_results in _by_criterion(results, rubric).items():
+        points = score(criterion_results, criterion.points)
         selections = grade.rubric.selections(criterion) if grade.rubric else []
         existing = {selection.score(criterion) for selection in selections} - {None}
-        is_graded = bool(existing) or grade.points is not None
-        if has_typed_total or any(
-            not chosen.automatic and chosen.score(criterion) is not None for chosen in selections
-        ):
-            is_edited |= existing != {points}
+        is_scored_by_hand = any(
+            not selection.automatic and selection.score(criterion) is not None for selection in selections
+        )
+        if has_typed_total or is_scored_by_hand:
+            update.is_edited |= existing != {points}
         else:
-            has_conflict |= is_graded and existing != {points} - {None}
-            scores[criterion.id] = points, format_pass_count(results).ljust(_COMMENT_CHARS)
-    if scores and has_conflict and not overwrite:
-        return AutogradeState.KEPT
-    if scores:
-        await save_criterion_scores(session, assignment=assignment, row=row, rubric=rubric, scores=scores)
-    if is_edited:
-        return AutogradeState.EDITED
-    return AutogradeState.SAVED if len(points_range(line.results, rubric)) == 1 else AutogradeState.MANUAL
+            is_graded = bool(existing) or grade.points is not None
+            update.has_conflict |= is_graded and existing != {points} - {None}
+            comment = format_pass_count(criterion_results).ljust(_COMMENT_CHARS)
+            update.scores[criterion.id] = (points, comment)
+    return update
 
 
 def _is_staff_decision(row: GradingRow, version: SubmissionRow) -> bool:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import chain
 from typing import Final
@@ -101,60 +101,98 @@ async def load_attempt_histories(
 ) -> list[AttemptHistory]:
     """Read the attempts of one student, or of all whom the user teaches. One bad attempt stops no other."""
     taught = await load_taught_attempts(session, quiz, student)
-    rows, now = taught.rows, await cluster_time(session)
+    now = await cluster_time(session)
     saves = await read_autosaves(session, quiz, taught.access)
     extra = await load_extra_time(session, quiz.course)
     submissions = defaultdict(list)
     for submission in await session.query(list_assignment_submissions, quiz.assignment):
         submissions[submission.attempt].append(submission)
     matched = await match_autosaves(session, list(chain(*submissions.values())), saves)
-    histories: list[AttemptHistory] = []
 
     async def load(row: AttemptRow) -> AttemptHistory:
-        deadline, autosaved = row.deadline(extra.get(row.student, 0)), saves.get(row.attempt, [])
-        versions: list[AttemptVersion] = []
-        error = None
+        deadline = row.deadline(extra.get(row.student, 0))
         cutoff = None if deadline is None else deadline + grace_ms
+        versions = _VersionList(row, submissions[row.attempt], saves.get(row.attempt, []), cutoff, now)
+        error = await versions.add_submissions(session, matched)
+        versions.add_autosaves()
+        return AttemptHistory(row, deadline, tuple(versions.items), error, row.attempt not in taught.started)
+
+    histories: list[AttemptHistory] = []
+    for start in range(0, len(taught.rows), MAX_CONCURRENT_READS):
+        on_progress(start, len(taught.rows))
+        histories += await asyncio.gather(*map(load, taught.rows[start : start + MAX_CONCURRENT_READS]))
+    return histories
+
+
+class _VersionList:
+    """Collects the distinct versions of one attempt, and judges which are late.
+
+    Args:
+        cutoff: The deadline with its grace period, in cluster time, or None.
+    """
+
+    def __init__(
+        self,
+        row: AttemptRow,
+        submissions: Sequence[SubmissionRow],
+        autosaved: Sequence[SignedAnswers],
+        cutoff: int | None,
+        now: int,
+    ) -> None:
+        self.items: list[AttemptVersion] = []
+        self._counted = row.submission
+        self._submissions = submissions
+        self._autosaved = autosaved
+        self._cutoff = cutoff
+        self._now = now
         # Unless the log had the result in time, a modified app could pick any of its saves afterwards.
-        is_undecided = cutoff is not None and cutoff < min(
-            [now, *(sent.timestamp for sent in submissions[row.attempt])]
-        )
-        last = _last_save(autosaved, cutoff, now) if cutoff is not None and is_undecided else None
-        has_evidence = now < row.started + RETENTION_S * 1000 or any(
-            save.age_ms is not None for save in autosaved
-        )
+        self._is_undecided = self._is_after_cutoff(min([now, *(sent.timestamp for sent in submissions)]))
+        self._last = _last_save(autosaved, cutoff, now) if cutoff is not None and self._is_undecided else None
+        is_retained = now < row.started + RETENTION_S * 1000
+        self._has_evidence = is_retained or any(save.age_ms is not None for save in autosaved)
 
-        def add(save: SignedAnswers, submission: SubmissionRow | None) -> None:
-            received = _first_received(save, submission, autosaved, now)
-            is_late = cutoff is not None and received > cutoff
-            if submission is not None and submission.is_collected:  # Staff recorded their finding.
-                is_displaced = cutoff is not None and submission.queued_at > cutoff
-            else:
-                is_displaced = has_evidence
-            is_last = last is not None and last.answers.responses == save.answers.responses
-            is_displaced = is_displaced and is_undecided and not (is_late or is_last)
-            versions.append(AttemptVersion(save, submission, received, is_late or is_displaced, is_displaced))
-
-        for submission in sorted(
-            submissions[row.attempt], key=lambda other: other.submission != row.submission
-        ):
+    async def add_submissions(
+        self, session: Session, matched: Mapping[int, SignedAnswers]
+    ) -> ClientError | None:
+        """Add the submissions, starting with the one that counts. Return the error if that is unreadable."""
+        error = None
+        for submission in sorted(self._submissions, key=lambda other: other.submission != self._counted):
             try:
                 save = matched.get(submission.submission) or await read_submitted_answers(session, submission)
             except (CannotDecryptError, NodeRequestError) as failure:
-                error = failure if submission.submission == row.submission else error
+                if submission.submission == self._counted:
+                    error = failure
                 continue
-            if all(version.save.answers.responses != save.answers.responses for version in versions):
-                add(save, submission)
-        for save in distinct_saves(autosaved, [version.save for version in versions]):
-            add(save, None)
-        if last and all(version.save.answers.responses != last.answers.responses for version in versions):
-            add(last, None)
-        return AttemptHistory(row, deadline, tuple(versions), error, row.attempt not in taught.started)
+            if self._is_new(save):
+                self._add(save, submission)
+        return error
 
-    for start in range(0, len(rows), MAX_CONCURRENT_READS):
-        on_progress(start, len(rows))
-        histories += await asyncio.gather(*map(load, rows[start : start + MAX_CONCURRENT_READS]))
-    return histories
+    def add_autosaves(self) -> None:
+        """Add the autosaves that differ from the versions so far."""
+        for save in distinct_saves(self._autosaved, [version.save for version in self.items]):
+            self._add(save, None)
+        if self._last and self._is_new(self._last):
+            self._add(self._last, None)
+
+    def _is_new(self, save: SignedAnswers) -> bool:
+        return all(version.save.answers.responses != save.answers.responses for version in self.items)
+
+    def _is_after_cutoff(self, time: int) -> bool:
+        return self._cutoff is not None and time > self._cutoff
+
+    def _add(self, save: SignedAnswers, submission: SubmissionRow | None) -> None:
+        received = _first_received(save, submission, self._autosaved, self._now)
+        is_late = self._is_after_cutoff(received)
+        is_displaced = not is_late and self._is_displaced(save, submission)
+        self.items.append(AttemptVersion(save, submission, received, is_late or is_displaced, is_displaced))
+
+    def _is_displaced(self, save: SignedAnswers, submission: SubmissionRow | None) -> bool:
+        is_last = self._last is not None and self._last.answers.responses == save.answers.responses
+        if is_last or not self._is_undecided:
+            return False
+        if submission is not None and submission.is_collected:  # Staff recorded their finding.
+            return self._is_after_cutoff(submission.queued_at)
+        return self._has_evidence
 
 
 def _last_save(autosaved: Sequence[SignedAnswers], cutoff: int, now: int) -> SignedAnswers | None:

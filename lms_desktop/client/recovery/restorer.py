@@ -57,6 +57,8 @@ from lms_desktop.school.submissions.submissions import SubmissionAccept, list_as
 from lms_desktop.trust.item_encryption import wrap_item_key
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0
+_StudentItem = GradeDraft | GradeCorrect | ThreadCreate | ThreadPost
+
 COMMIT_TIMEOUT_S: Final = 60.0
 _POLL_INTERVAL_S: Final = 0.2
 
@@ -220,7 +222,7 @@ class _Restorer:
 
     async def _rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
         command: Command = self._remap(change.command)
-        plaintext, opener = self._remap(change.plaintext), self._session.decryptor
+        plaintext = self._remap(change.plaintext)
         match command:
             case CourseCreate() | GradeFile() if command_id != change.command_id or command != change.command:
                 raise NotRestorableError(
@@ -238,25 +240,36 @@ class _Restorer:
                 )
             case DraftSave():
                 return await self._rebuild_draft(change, command, plaintext, command_id)
-            case GradeDraft() | GradeCorrect():
-                course = (await get_assignment(self._session, command.assignment)).course
-                assignment, student = command.assignment, command.student
+            case GradeDraft() | GradeCorrect() | ThreadCreate() | ThreadPost():
+                return await self._reencrypt(command, plaintext, command_id)
+            case _:
+                return command
+
+    async def _reencrypt(self, command: _StudentItem, plaintext: Any, command_id: CommandRef) -> Command:
+        """Encrypt a grade or post for the current keys of its student and their staff."""
+        decryptor = self._session.decryptor
+        course, assignment, student = await self._locate(command, command_id.author)
+        content = encrypt_item(
+            plaintext,
+            command_id.context(plaintext.TYPE, course, assignment),
+            staff=await decryptor.staff_recipient(course, student),
+            student=None if command.content.student is None else await decryptor.student_recipient(student),
+        )
+        return replace(command, content=content)
+
+    async def _locate(self, command: _StudentItem, author: int) -> tuple[int, int, int]:
+        """Return the course, assignment and student that a grade or post belongs to."""
+        match command:
             case ThreadCreate():
-                course, assignment, student = command.course, command.assignment or 0, command_id.author
+                return command.course, command.assignment or 0, author
             case ThreadPost():
                 threads = await self._session.query(get_thread, command.question)
                 if not threads:
                     raise NotRestorableError(outcome_message(Outcome.UNKNOWN_THREAD))
-                course, assignment, student = threads[0].course, threads[0].assignment, threads[0].author
+                return threads[0].course, threads[0].assignment, threads[0].author
             case _:
-                return command
-        content = encrypt_item(
-            plaintext,
-            command_id.context(plaintext.TYPE, course, assignment),
-            staff=await opener.staff_recipient(course, student),
-            student=None if command.content.student is None else await opener.student_recipient(student),
-        )
-        return replace(command, content=content)
+                row = await get_assignment(self._session, command.assignment)
+                return row.course, command.assignment, command.student
 
     async def _rebuild_record(
         self, change: LostChange, command: RecordSave, content: RecordContent, command_id: CommandRef

@@ -5,7 +5,7 @@ import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 from msgspec import Meta
 
@@ -64,54 +64,121 @@ def select_files(
     """
     check_count(len(paths) or len(selected) or len(include), MAX_SUBMISSION_FILES)
     known = [entry.file.name for entry in selected] or submitted
-    existing = ExistingFiles(known, submitted, [name for entry in required for name in entry.names])
     targets = {**placements, **{entry.path: FilePlacement(entry.name.rstrip("/")) for entry in include}}
-    selection = Selection(folders={folder.path: folder for folder in folders})
-    scans = scan(paths, exclusion_policy(required, known))
-    for scanned in scans:
-        options = (targets[scanned.root],) if scanned.root in targets else existing.place(scanned)
+    selector = _Selector(required, known, targets, folders)
+    selector.add_paths(paths, submitted)
+    if not paths and not include:
+        selector.add_new_files(folders, selected)
+    selector.add_excluded(include)
+    return selector.finish(selected)
+
+
+class _Selector:
+    """Collects scans, and the place that each has in the submission.
+
+    Args:
+        known: The names of the selected files, or else of the submitted ones.
+        targets: The places that are already decided, by chosen path.
+    """
+
+    def __init__(
+        self,
+        required: Sequence[RequiredFile],
+        known: Sequence[str],
+        targets: dict[Path, FilePlacement],
+        folders: Sequence[ChosenFolder],
+    ) -> None:
+        self._required = required
+        self._known = known
+        self._targets = targets
+        self._scans: list[Scan] = []
+        self._selection = Selection(folders={folder.path: folder for folder in folders})
+
+    def add_paths(self, paths: Sequence[Path], submitted: Sequence[str]) -> None:
+        """Scan and place newly chosen files and folders."""
+        required_names = [name for entry in self._required for name in entry.names]
+        existing = ExistingFiles(self._known, submitted, required_names)
+        scans = scan(paths, exclusion_policy(self._required, self._known))
+        for scanned in scans:
+            self._place(scanned, existing)
+        # A file that was included before stays included, even if its folder was chosen under another name.
+        aliases: set[str] = set()
+        for scanned in scans:
+            if scanned.excluded:
+                aliases.update(_scan_names(scanned, self._targets[scanned.root], self._known))
+        if aliases.difference(self._known):
+            scans = scan(paths, exclusion_policy(self._required, [*self._known, *aliases]))
+        for scanned in scans:
+            if scanned.is_folder and scanned.files:
+                self._remember_folder(scanned)
+        self._scans += scans
+
+    def add_new_files(self, folders: Sequence[ChosenFolder], selected: Sequence[CheckedFile]) -> None:
+        """Add what has appeared in the folders that still have a selected file."""
+        for folder in folders:
+            root = Path(os.fsdecode(folder.path))
+            if not root.is_dir() or not any(entry.path.is_relative_to(root) for entry in selected):
+                continue
+            self._targets[root] = FilePlacement(os.fsdecode(folder.name))
+            (current,) = scan([root], exclusion_policy(self._required, self._known))
+            listed = {entry.path for entry in selected}
+            listed.update(path for scanned in self._scans for _name, path in scanned.files)
+            self._scans.append(_additions(current, folder, listed))
+            self._remember_folder(current)
+
+    def add_excluded(self, entries: Sequence[Excluded]) -> None:
+        """Add excluded entries that the student wants after all."""
+        self._scans += scan([entry.path for entry in entries], ExclusionPolicy(frozenset()))
+
+    def finish(self, selected: Sequence[CheckedFile]) -> Selection:
+        """Name and validate everything that was found."""
+        selection = self._selection
+        found: list[_FoundFile] = []
+        for scanned in self._scans:
+            target = self._targets[scanned.root]
+            start = len(scanned.root.name)
+            for name, path in scanned.files:
+                found.append(_FoundFile(target.name + name[start:], path, target.old_root))
+            for entry in scanned.excluded:
+                selection.excluded.append(dataclasses.replace(entry, name=target.name + entry.name[start:]))
+            selection.files += scanned.rejected
+        check_count(len(found) or 1, MAX_SUBMISSION_FILES)
+        selection.files[:0] = inspect_candidates(_as_candidates(found), existing=selected)
+        # List ignored files first: they are the most likely to be real work.
+        selection.excluded.sort(key=lambda entry: entry.reason is not GeneratedKind.IGNORED)
+        return selection
+
+    def _place(self, scanned: Scan, existing: ExistingFiles) -> None:
+        if scanned.root in self._targets:
+            return
+        options = existing.place(scanned)
         if len(options) > 1:
-            selection.ambiguous.append(Ambiguity(scanned.root, options))
-        targets[scanned.root] = options[-1]
-    # A file that was included before stays included, even if its folder was chosen under another name.
-    aliases = {
-        name for entry in scans if entry.excluded for name in _scan_names(entry, targets[entry.root], known)
-    }
-    if aliases.difference(known):
-        scans = scan(paths, exclusion_policy(required, [*known, *aliases]))
-    for scanned in scans:
-        if scanned.is_folder and scanned.files:
-            _remember_folder(selection, scanned, targets[scanned.root])
-    for folder in () if paths or include else folders:
-        root = Path(os.fsdecode(folder.path))
-        if root.is_dir() and any(entry.path.is_relative_to(root) for entry in selected):
-            targets[root] = FilePlacement(os.fsdecode(folder.name))
-            (current,) = scan([root], exclusion_policy(required, known))
-            listed = {entry.path for entry in selected} | {
-                path for entry in scans for _name, path in entry.files
-            }
-            scans.append(_additions(current, folder, listed))
-            _remember_folder(selection, current, targets[root])
-    scans += scan([entry.path for entry in include], ExclusionPolicy(frozenset()))
-    discovered: list[tuple[str, Path, str]] = []
-    for scanned in scans:
-        target, start = targets[scanned.root], len(scanned.root.name)
-        discovered += [(target.name + name[start:], path, target.old_root) for name, path in scanned.files]
-        selection.excluded += [
-            dataclasses.replace(entry, name=target.name + entry.name[start:]) for entry in scanned.excluded
-        ]
-        selection.files += scanned.rejected
-    check_count(len(discovered) or 1, MAX_SUBMISSION_FILES)
-    candidates = [
-        CandidateFile(name, path, name.removeprefix(root) if root and name.startswith(root) else "")
-        for name, (_name, path, root) in zip(
-            portable_paths([entry[0] for entry in discovered]), discovered, strict=True
-        )
-    ]
-    selection.files[:0] = inspect_candidates(candidates, existing=selected)
-    # List ignored files first: they are the most likely to be real work.
-    selection.excluded.sort(key=lambda entry: entry.reason is not GeneratedKind.IGNORED)
-    return selection
+            self._selection.ambiguous.append(Ambiguity(scanned.root, options))
+        self._targets[scanned.root] = options[-1]
+
+    def _remember_folder(self, scanned: Scan) -> None:
+        names = [*(name for name, _path in scanned.files), *(entry.name for entry in scanned.excluded)]
+        path = os.fsencode(scanned.root.absolute())
+        name = os.fsencode(self._targets[scanned.root].name)
+        seen = tuple(map(os.fsencode, names[:_MAX_SEEN_NAMES]))
+        self._selection.folders[path] = ChosenFolder(path, name, seen)
+
+
+class _FoundFile(NamedTuple):
+    """A file with its path in the submission, which may not be portable yet. See `FilePlacement`."""
+
+    name: str
+    path: Path
+    old_root: str
+
+
+def _as_candidates(files: Sequence[_FoundFile]) -> list[CandidateFile]:
+    candidates = []
+    for name, file in zip(portable_paths([file.name for file in files]), files, strict=True):
+        is_moved = file.old_root and name.startswith(file.old_root)
+        old_name = name.removeprefix(file.old_root) if is_moved else ""
+        candidates.append(CandidateFile(name, file.path, old_name))
+    return candidates
 
 
 def _scan_names(scanned: Scan, target: FilePlacement, names: Sequence[str]) -> list[str]:
@@ -120,12 +187,6 @@ def _scan_names(scanned: Scan, target: FilePlacement, names: Sequence[str]) -> l
     return [
         scanned.root.name + path[len(target.name) :] for path in paths if path.startswith(f"{target.name}/")
     ]
-
-
-def _remember_folder(selection: Selection, scanned: Scan, target: FilePlacement) -> None:
-    names = [*(name for name, _path in scanned.files), *(entry.name for entry in scanned.excluded)]
-    path, seen = os.fsencode(scanned.root.absolute()), tuple(map(os.fsencode, names[:_MAX_SEEN_NAMES]))
-    selection.folders[path] = ChosenFolder(path, os.fsencode(target.name), seen)
 
 
 def _additions(current: Scan, before: ChosenFolder, listed: set[Path]) -> Scan:

@@ -15,32 +15,43 @@ from lms_desktop.client.submissions import submit as api
 from lms_desktop.i18n import _, format_integer, ngettext
 
 MAX_REJECTED_SHOWN = 3
+_NEUTRAL = ("file", "muted")  # green ticks are for submitted work only
 
 
 def validation_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
     """Yield the (icon, tone, text) of each validation result."""
-    neutral = "file", "muted"  # green ticks are for submitted work only
-    single = prepared.files[0] if len(prepared.files) == 1 else None
+    yield from _size_messages(prepared)
+    yield from _requirement_messages(prepared)
+    yield from _change_messages(prepared)
+    yield from _selection_messages(prepared)
+    yield from _problem_messages(prepared)
+
+
+def _size_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
     if not prepared.files:
         yield "alert", "warning", _("There are no files to submit.")
-    elif single is None:
-        template = ngettext("{n} file, {size}", "{n} files, {size}", len(prepared.files))
-        yield (
-            *neutral,
-            template.format(n=format_integer(len(prepared.files)), size=format_size(prepared.size)),
-        )
-    elif single.pages:
-        pages = ngettext("{n} page", "{n} pages", single.pages).format(n=single.pages)
-        yield *neutral, _("{name} is a valid PDF").format(name=single.file.name)
-        yield *neutral, f"{pages}, {format_size(prepared.size)}"
-        yield *neutral, _("Complete and not password-protected")
+        return
+    count = len(prepared.files)
+    size = format_size(prepared.size)
+    first = prepared.files[0]
+    if count > 1:
+        template = ngettext("{n} file, {size}", "{n} files, {size}", count)
+        yield *_NEUTRAL, template.format(n=format_integer(count), size=size)
+    elif first.pages:
+        pages = ngettext("{n} page", "{n} pages", first.pages).format(n=first.pages)
+        yield *_NEUTRAL, _("{name} is a valid PDF").format(name=first.file.name)
+        yield *_NEUTRAL, f"{pages}, {size}"
+        yield *_NEUTRAL, _("Complete and not password-protected")
     else:
-        yield *neutral, f"{single.file.name}, {format_size(prepared.size)}"
+        yield *_NEUTRAL, f"{first.file.name}, {size}"
+
+
+def _requirement_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
     if prepared.missing:
         missing_text = _("Missing: {files}.").format(files=format_requirements(prepared.missing))
         yield "alert", "warning", f"{missing_text} {format_hints(prepared.missing)}".strip()
     elif prepared.required:
-        yield *neutral, _("All required files are included")
+        yield *_NEUTRAL, _("All required files are included")
     others = [
         entry.file.name
         for entry in prepared.files
@@ -48,20 +59,23 @@ def validation_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str,
     ]
     if others:
         yield "info", "accent", _("Additional files: {files}").format(files=summarize_names(others))
-    if prepared.unmodified_starter_files:
-        text = _("Unchanged starter files: {files}").format(
-            files=summarize_names(prepared.unmodified_starter_files)
-        )
-        has_modified = len(prepared.unmodified_starter_files) < len(prepared.files)
-        yield *(("info", "accent") if has_modified else ("alert", "warning")), text
+
+
+def _change_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:
+    """Yield how the files compare with the starter files and with the last version."""
+    unmodified = prepared.unmodified_starter_files
+    if unmodified:
+        text = _("Unchanged starter files: {files}").format(files=summarize_names(unmodified))
+        if len(unmodified) < len(prepared.files):
+            yield "info", "accent", text
+        else:
+            yield "alert", "warning", text
     if prepared.is_unchanged:
         yield "alert", "warning", _("No changes since your last submission")
     elif changed := prepared.changed:
-        yield *neutral, _("Updated since your last version: {names}").format(names=summarize_names(changed))
+        yield *_NEUTRAL, _("Updated since your last version: {names}").format(names=summarize_names(changed))
     elif prepared.previous_files:
-        yield *neutral, _("Different from your last version")
-    yield from _selection_messages(prepared)
-    yield from _problem_messages(prepared)
+        yield *_NEUTRAL, _("Different from your last version")
 
 
 def _selection_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str, str]]:

@@ -311,50 +311,72 @@ def restore(session: Session) -> None:
         FileWriteError: A file could not be restored. It stays encrypted; the others are restored.
             One that is damaged or from before a key reset is reported only once.
     """
-    key, failure, vaults = session.keys.encryption, None, _vaults(session.private_dir)
-    was_reset = has_unreadable = False
+    key = session.keys.encryption
+    vaults = _vaults(session.private_dir)
+    problems = _RestoreProblems()
     with _lock, disk_errors(session.private_dir):
         for owner in list(vaults.glob("*/owner")):
-            folder = session.private_dir / owner.parent.name
-            try:
-                _claim(folder)
-                if filesystem.read(owner) != key.public:
-                    was_reset = True
-                    write_file(owner, key.public)
-                _reopen(folder)
-            except OSError as error:
-                failure = error
-        for vault in (owner.parent for owner in list(vaults.glob("*/owner"))):
-            folder, files = session.private_dir / vault.name, sorted(vault.glob("*.enc"), reverse=True)
-            if not files or (vault / "signed-out").exists():
-                continue
-            session.private_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-            is_new = not folder.exists()
-            _move_skeleton(vault / "skeleton", folder)
-            original, reported = _recorded(folder, "original"), _recorded(folder, "unreadable")
-            for encrypted in files:  # the latest save first
-                try:
-                    _restore_file(encrypted, folder, key, original)
-                except InvalidDataError:
-                    if encrypted.name not in reported:
-                        has_unreadable = True
-                        _record(folder, "unreadable", encrypted.name)
-                except OSError as error:
-                    failure = error
-            # A key reset renames the folders, and editors would go on offering the old, empty one.
-            if is_new and not any(_documents(folder)):
-                _move_skeleton(folder, vault / "skeleton")
-        if has_unreadable:
-            raise FileWriteError(
-                _("Files kept only on this computer before your passphrase was reset cannot be opened.")
-                if was_reset
-                else _("A file that you edited on this computer is damaged and cannot be opened."),
-                hint=_(
-                    "Submitted and synced work is not affected. Tell your instructor if you need more time."
-                ),
-            )
-        if failure is not None:
-            raise failure
+            _take_back(owner, session.private_dir / owner.parent.name, key, problems)
+        for owner in list(vaults.glob("*/owner")):
+            _restore_vault(owner.parent, session.private_dir / owner.parent.name, key, problems)
+        problems.raise_if_any()
+
+
+@dataclass(slots=True)
+class _RestoreProblems:
+    """What `restore` reports once it has tried every file."""
+
+    was_key_reset: bool = False
+    has_unreadable: bool = False
+    failure: OSError | None = None
+
+    def raise_if_any(self) -> None:
+        if self.has_unreadable:
+            if self.was_key_reset:
+                text = _(
+                    "Files kept only on this computer before your passphrase was reset cannot be opened."
+                )
+            else:
+                text = _("A file that you edited on this computer is damaged and cannot be opened.")
+            hint = _("Submitted and synced work is not affected. Tell your instructor if you need more time.")
+            raise FileWriteError(text, hint=hint)
+        if self.failure is not None:
+            raise self.failure
+
+
+def _take_back(owner: Path, folder: Path, key: EncryptionKey, problems: _RestoreProblems) -> None:
+    """Reopen a working copy for its owner's current key."""
+    try:
+        _claim(folder)
+        if filesystem.read(owner) != key.public:
+            problems.was_key_reset = True
+            write_file(owner, key.public)
+        _reopen(folder)
+    except OSError as error:
+        problems.failure = error
+
+
+def _restore_vault(vault: Path, folder: Path, key: EncryptionKey, problems: _RestoreProblems) -> None:
+    files = sorted(vault.glob("*.enc"), reverse=True)  # the latest save first
+    if not files or (vault / "signed-out").exists():
+        return
+    folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    is_new = not folder.exists()
+    _move_skeleton(vault / "skeleton", folder)
+    original = _recorded(folder, "original")
+    reported = _recorded(folder, "unreadable")
+    for encrypted in files:
+        try:
+            _restore_file(encrypted, folder, key, original)
+        except InvalidDataError:
+            if encrypted.name not in reported:
+                problems.has_unreadable = True
+                _record(folder, "unreadable", encrypted.name)
+        except OSError as error:
+            problems.failure = error
+    # A key reset renames the folders, and editors would go on offering the old, empty one.
+    if is_new and not any(_documents(folder)):
+        _move_skeleton(folder, vault / "skeleton")
 
 
 def _reopen(folder: Path) -> None:

@@ -248,7 +248,7 @@ class TutorRequest:
     async def _updates(self, question: TutorQuestion) -> AsyncGenerator[TutorUpdate, None]:
         async for update in self._node_updates(question):
             match update:
-                case QuestionQueued():
+                case QuestionQueued() | WorkerBusy():
                     yield update
                 case tutor_protocol.RelevanceChecked(reason=reason) if (
                     reason in tutor_protocol.RECORD_LOOKUP_REASONS
@@ -256,7 +256,8 @@ class TutorRequest:
                     pass  # answered locally once the tutor has signed its classification
                 case tutor_protocol.RelevanceChecked():
                     nearest = None if update.nearest is None else self._resolve_source(update.nearest)
-                    status, reason = AnswerStatus(update.verdict), describe_reason(update.reason, question)
+                    status = AnswerStatus(update.verdict)
+                    reason = describe_reason(update.reason, question)
                     yield TutorRelevance(
                         status, update.score, update.threshold, reason, nearest, update.reason
                     )
@@ -272,8 +273,6 @@ class TutorRequest:
                     yield await self._on_answered(question, raw)
                 case tutor_protocol.AnswerFailed(code=code, message=message, retryable=retryable):
                     yield await self._on_failed(question, code, str(message), retryable)
-                case WorkerBusy():
-                    yield update
 
     def _resolve_source(self, source: tutor_messages.QuotedPassage) -> Source:
         return build_source(self._documents, *astuple(source))
@@ -282,7 +281,9 @@ class TutorRequest:
         self, question: TutorQuestion
     ) -> AsyncGenerator[tutor_protocol.AnswerUpdate, None]:
         """Yield the node's updates, and synthesise a failure if it never sends a final one."""
-        after, restarts, stopping = 0, 0, False
+        after = 0
+        restarts = 0
+        stopping = False
         silence_s = self._session.link.timeouts.tutor_silence_s
         deadline = time.monotonic() + silence_s
         while time.monotonic() < deadline:
@@ -293,22 +294,16 @@ class TutorRequest:
                 )
                 return
             if self._stop.is_set() and not stopping:
-                stopping, deadline = True, time.monotonic() + CANCEL_TIMEOUT_S
+                stopping = True
+                deadline = time.monotonic() + CANCEL_TIMEOUT_S
                 await self._send_cancel()
             try:
                 updates = await self._poll(after, stopping)
             except NodeRequestError as error:
                 restarts += 1
-                if error.code != "unknown_question" or restarts > MAX_RESTARTS or stopping:
-                    yield tutor_protocol.AnswerFailed(
-                        "cancelled" if stopping else "interrupted", error.message, True
-                    )
-                    return
-                # The node restarted. Resending the same signed bytes is idempotent on any host.
-                try:
-                    await self._send_question(question)
-                except ClientError as resend_error:
-                    yield tutor_protocol.AnswerFailed("interrupted", resend_error.message, True)
+                failure = await self._resend(question, error, restarts, stopping=stopping)
+                if failure is not None:
+                    yield failure
                     return
                 after = 0
                 yield AnswerRestarted(_("The background service restarted, so the answer is starting again."))
@@ -326,6 +321,20 @@ class TutorRequest:
         code = "cancelled" if stopping else "deadline"
         await self._send_cancel()
         yield tutor_protocol.AnswerFailed(code, describe_failure(code), True)
+
+    async def _resend(
+        self, question: TutorQuestion, error: NodeRequestError, restarts: int, *, stopping: bool
+    ) -> tutor_protocol.AnswerFailed | None:
+        """Ask again if `error` means that the node restarted. Otherwise, or if that fails, return why."""
+        if stopping:
+            return tutor_protocol.AnswerFailed("cancelled", error.message, True)
+        if error.code != "unknown_question" or restarts > MAX_RESTARTS:
+            return tutor_protocol.AnswerFailed("interrupted", error.message, True)
+        try:
+            await self._send_question(question)  # The same signed bytes are idempotent on any host.
+        except ClientError as resend_error:
+            return tutor_protocol.AnswerFailed("interrupted", resend_error.message, True)
+        return None
 
     async def _poll(self, after: int, stopping: bool) -> tuple[tutor_protocol.AnswerUpdate, ...]:
         """Long-poll for the updates that follow the first `after`. Cancellation returns () immediately."""

@@ -15,7 +15,7 @@ from watchdog.observers import Observer
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.file_names import fold_name, portable_paths
-from lms_desktop.client.files.folder_scan import scan
+from lms_desktop.client.files.folder_scan import Scan, scan
 from lms_desktop.client.files.generated_files import is_lock_file
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.file_selection import exclusion_policy
@@ -55,7 +55,8 @@ class WorkspaceFolder:
     """Scans and updates one folder. Unless it `has_modes`, files keep the executable bits that are known."""
 
     def __init__(self, path: Path, *, has_modes: bool = os.name != "nt") -> None:
-        self.path, self._has_modes = path, has_modes
+        self.path = path
+        self._has_modes = has_modes
         self._hashes: dict[str, tuple[tuple[int, ...], bytes]] = {}
 
     def scan(self, assignment: Assignment, known: Mapping[str, WorkspaceFile]) -> FolderListing:
@@ -65,54 +66,55 @@ class WorkspaceFolder:
             InvalidInputError: The folder has too many entries to list.
         """
         (scanned,) = scan([self.path], exclusion_policy(assignment.required_files, ()))
-        listing, start = FolderListing(), len(self.path.name) + 1
-        listing.problems = {error.location[start:]: error.message for error in scanned.rejected}
-        listing.excluded = {
-            entry.name[start:]: _(entry.reason.value)
-            for entry in scanned.excluded
-            if entry.name[start:] not in known and not is_lock_file(entry.name)
-        }
-        empty = (name[start:-1] for name, _path in scanned.empty_folders)
-        listing.empty_folders = {name for name in empty if portable_paths([name]) == [name]}
-        statuses, found = {}, {name[start:] for name, _path in scanned.files}
-        for name in {*known, *found}:
-            with _reading(listing, name):
-                if stat.S_ISREG((status := (self.path / name).lstat()).st_mode):
-                    statuses[name] = status
-        folded = {fold_name(name): statuses[name] for name in found & statuses.keys()}
-        for name in statuses.keys() - found:
-            if (other := folded.get(fold_name(name))) and os.path.samestat(other, statuses[name]):
-                listing.respelled.add(name)
+        start = len(self.path.name) + 1
+        listing = _list_unsynced(scanned, start, known)
+        found = {name[start:] for name, _path in scanned.files}
+        statuses = self._stat_files(listing, {*known, *found})
+        listing.respelled = _find_respelled(statuses, found)
         names = sorted(statuses.keys() - listing.respelled, key=lambda name: (name not in known, name))
         portable = dict(zip(names, portable_paths(names), strict=True))
         for name in names[MAX_SYNCED_FILES:]:
             listing.problems[name] = _("Too many files. Delete some.")
         space = assignment.max_bytes
         for name in sorted(names[:MAX_SYNCED_FILES], key=lambda name: statuses[name].st_size):
-            status, old = statuses[name], known.get(name)
-            executable = bool(
-                status.st_mode & stat.S_IXUSR if self._has_modes else old and old.entry.executable
-            )
+            if portable[name] != name:
+                listing.problems[name] = _("This name does not work on every computer. Rename it.")
+                continue
             with _reading(listing, name):
-                if portable[name] != name:
-                    listing.problems[name] = _("This name does not work on every computer. Rename it.")
-                elif (
-                    old
-                    and old.is_starter
-                    and old.entry.size == status.st_size
-                    and old.entry.sha256 == self._hash(name, status)
-                ):
-                    listing.files[name] = replace(old.entry, executable=executable)
-                elif status.st_size > space:
-                    listing.problems[name] = _("Over the assignment's size limit.")
-                    listing.oversized.add(name)
-                else:
-                    listing.files[name] = FileEntry(
-                        name, status.st_size, self._hash(name, status), executable=executable
-                    )
-                    space -= status.st_size
+                space -= self._list_file(listing, name, statuses[name], known.get(name), space)
         self._hashes = {name: cached for name, cached in self._hashes.items() if name in statuses}
         return listing
+
+    def _stat_files(self, listing: FolderListing, names: Collection[str]) -> dict[str, os.stat_result]:
+        """Return the status of each name that is a regular file."""
+        statuses = {}
+        for name in names:
+            with _reading(listing, name):
+                status = (self.path / name).lstat()
+                if stat.S_ISREG(status.st_mode):
+                    statuses[name] = status
+        return statuses
+
+    def _list_file(
+        self, listing: FolderListing, name: str, status: os.stat_result, old: WorkspaceFile | None, space: int
+    ) -> int:
+        """Add a file if it fits in `space` bytes, and return how many it takes. A starter file takes none."""
+        if self._has_modes:
+            executable = bool(status.st_mode & stat.S_IXUSR)
+        else:
+            executable = old is not None and old.entry.executable
+        if old and old.is_starter and self._has_content(name, status, old.entry):
+            listing.files[name] = replace(old.entry, executable=executable)
+            return 0
+        if status.st_size > space:
+            listing.problems[name] = _("Over the assignment's size limit.")
+            listing.oversized.add(name)
+            return 0
+        listing.files[name] = FileEntry(name, status.st_size, self._hash(name, status), executable=executable)
+        return status.st_size
+
+    def _has_content(self, name: str, status: os.stat_result, entry: FileEntry) -> bool:
+        return entry.size == status.st_size and entry.sha256 == self._hash(name, status)
 
     def _hash(self, name: str, status: os.stat_result) -> bytes:
         signature = status.st_mtime_ns, status.st_ctime_ns, status.st_size, status.st_ino
@@ -209,6 +211,31 @@ class _ChangeHandler(events.FileSystemEventHandler):
 def unreadable_text() -> str:
     """Return the reason to list for a file that is locked or being written."""
     return _("In use by another program. Save and close it.")
+
+
+def _list_unsynced(scanned: Scan, start: int, known: Mapping[str, WorkspaceFile]) -> FolderListing:
+    """List the rejected and excluded entries and the empty folders. Names begin at index `start`."""
+    empty_folders = (name[start:-1] for name, _path in scanned.empty_folders)
+    return FolderListing(
+        empty_folders={name for name in empty_folders if portable_paths([name]) == [name]},
+        problems={error.location[start:]: error.message for error in scanned.rejected},
+        excluded={
+            entry.name[start:]: _(entry.reason.value)
+            for entry in scanned.excluded
+            if entry.name[start:] not in known and not is_lock_file(entry.name)
+        },
+    )
+
+
+def _find_respelled(statuses: Mapping[str, os.stat_result], found: set[str]) -> set[str]:
+    """Return the names that only lead to a file which the scan `found` in another case."""
+    folded = {fold_name(name): statuses[name] for name in found & statuses.keys()}
+    respelled = set()
+    for name in statuses.keys() - found:
+        other = folded.get(fold_name(name))
+        if other and os.path.samestat(other, statuses[name]):
+            respelled.add(name)
+    return respelled
 
 
 @contextlib.contextmanager

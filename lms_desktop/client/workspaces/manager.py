@@ -27,7 +27,8 @@ class WorkspaceManager:
     """One per session. `on_change` is called when the sync status or a raised hand has changed."""
 
     def __init__(self, session: Session, on_change: Callable[[], None]) -> None:
-        self._session, self._on_change = session, on_change
+        self._session = session
+        self._on_change = on_change
         self._workspaces: dict[int, Workspace] = {}
         self._answers: dict[int, AnswerAutosave] = {}
         self._reporters: dict[int, PresenceReporter] = {}
@@ -42,7 +43,8 @@ class WorkspaceManager:
 
     async def attend(self, assignment: int) -> tuple[Workspace, PresenceReporter]:
         """Return an assignment's workspace, which may not be open yet, and report the student as present."""
-        workspace, self._current = await self._get(assignment), assignment
+        workspace = await self._get(assignment)
+        self._current = assignment
         self.wake(assignment)
         return workspace, self._reporters[assignment]
 
@@ -74,7 +76,8 @@ class WorkspaceManager:
 
     async def accept_late_saves(self, files: Sequence[working_copies.EditedFile]) -> None:
         """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""
-        session, folders = self._session, {file.saved_into for file in files}
+        session = self._session
+        folders = {file.saved_into for file in files}
         for name in await session.local_autosaves.names(DRAFT_PREFIX):
             assignment = int(name.removeprefix(DRAFT_PREFIX))
             if await asyncio.to_thread(locate_workspace, session, assignment) in folders:
@@ -139,7 +142,8 @@ class WorkspaceManager:
         )
 
     async def _find_unsynced(self) -> list[int]:
-        session, assignments = self._session, []
+        session = self._session
+        assignments = []
         for name, saved in (await session.local_autosaves.load_all(DRAFT_PREFIX, LocalWorkspace)).items():
             assignment = int(name.removeprefix(DRAFT_PREFIX))
             if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
@@ -149,14 +153,19 @@ class WorkspaceManager:
         return assignments
 
     async def _run(self, assignment: int, wakeup: asyncio.Event) -> None:
-        workspace, reporter = self._workspaces[assignment], self._reporters[assignment]
-        loop, stop_watching = asyncio.get_running_loop(), None
-        status: object = None
+        workspace = self._workspaces[assignment]
+        reporter = self._reporters[assignment]
+        loop = asyncio.get_running_loop()
+        stop_watching = None
+        reported: object = None
 
         def report() -> None:
-            nonlocal status
-            progress = workspace.state.dot, workspace.is_syncing, workspace.unsynced
-            if status != (status := (progress, workspace.error, reporter.hand)) and not self._is_stopped:
+            nonlocal reported
+            progress = (workspace.state.dot, workspace.is_syncing, workspace.unsynced)
+            status = (progress, workspace.error, reporter.hand)
+            has_changed = status != reported
+            reported = status
+            if has_changed and not self._is_stopped:
                 self._on_change()
 
         def on_change() -> None:
@@ -178,14 +187,7 @@ class WorkspaceManager:
                 uploaded = workspace.uploaded_bytes
                 await self._step(assignment)
                 report()
-                if workspace.is_durable:
-                    await asyncio.sleep(
-                        min((workspace.uploaded_bytes - uploaded) / _UPLOAD_BYTES_PER_S, _MAX_PAUSE_S)
-                    )
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(POLL_INTERVAL_S):
-                        await wakeup.wait()
-                await asyncio.sleep(_DEBOUNCE_S)
+                await _wait_for_next_sync(workspace, workspace.uploaded_bytes - uploaded, wakeup)
         finally:
             if stop_watching is not None:
                 stop_watching()
@@ -201,3 +203,12 @@ class WorkspaceManager:
                     await self._reporters[assignment].report()
         except Exception:  # The loop must survive, or syncing would stop for good.
             _log.exception("could not sync a workspace")
+
+
+async def _wait_for_next_sync(workspace: Workspace, uploaded_bytes: int, wakeup: asyncio.Event) -> None:
+    if workspace.is_durable:
+        await asyncio.sleep(min(uploaded_bytes / _UPLOAD_BYTES_PER_S, _MAX_PAUSE_S))
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(POLL_INTERVAL_S):
+            await wakeup.wait()
+    await asyncio.sleep(_DEBOUNCE_S)

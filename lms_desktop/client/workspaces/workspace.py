@@ -279,16 +279,38 @@ class Workspace:
 
     async def _record_changes(self) -> None:
         """Upload changed files to the local node. One that cannot be read keeps its previous version."""
-        files, noticed = self.state.by_name, self._changes_noticed
-        self.listing = listing = await asyncio.to_thread(self.folder.scan, self.row.content, files)
+        files = self.state.by_name
+        noticed = self._changes_noticed
+        listing = await asyncio.to_thread(self.folder.scan, self.row.content, files)
+        self.listing = listing
         if files and not listing.files:  # The folder was wiped, which must not wipe it on other computers.
             self._on_disk.clear()
             self._folders_on_disk.clear()
-        if missing := self._on_disk - listing.files.keys() - listing.problems.keys():
+        deleted = await self._find_deleted(listing)
+        dot = self._next_dot()
+        now = await self.session.now_ms()
+        await self._update_files(files, listing, dot, now)
+        files = {name: file for name, file in files.items() if name not in deleted}
+        self._on_disk = (self._on_disk | listing.files.keys()) - deleted
+        folders = await self._scan_folders(dot)
+        has_edits = files != self.state.by_name
+        if has_edits or folders != dict(self.state.folders):
+            saved_at = now if has_edits else self.state.time
+            state = await asyncio.to_thread(self.state.advance, files.values(), dot, saved_at)
+            await self._set_state(state.with_folders(folders))
+        self._changes_recorded = noticed
+
+    async def _find_deleted(self, listing: FolderListing) -> set[str]:
+        missing = self._on_disk - listing.files.keys() - listing.problems.keys()
+        if missing:
             missing = await asyncio.to_thread(self.folder.confirm_deleted, missing)
-        missing |= listing.respelled
+        return missing | listing.respelled
+
+    async def _update_files(
+        self, files: dict[str, WorkspaceFile], listing: FolderListing, dot: Dot, now: int
+    ) -> None:
+        """Put the listed files into `files`, uploading any content that the node lacks."""
         by_content = {file.entry.sha256: file for file in files.values() if not file.is_starter}
-        dot, now = self._next_dot(), await self.session.now_ms()
         for name, entry in listing.files.items():
             is_unchanged = name in files and files[name].entry.sha256 == entry.sha256
             file = files[name] if is_unchanged else by_content.get(entry.sha256)
@@ -303,14 +325,6 @@ class Workspace:
                 by_content[entry.sha256] = file
             if not is_unchanged or files[name].entry.executable != entry.executable:
                 files[name] = replace(file, entry=entry, dot=dot, time=now)
-        files = {name: file for name, file in files.items() if name not in missing}
-        self._on_disk = (self._on_disk | listing.files.keys()) - missing
-        folders, has_edits = await self._scan_folders(dot), files != self.state.by_name
-        if has_edits or folders != dict(self.state.folders):
-            saved_at = now if has_edits else self.state.time
-            state = await asyncio.to_thread(self.state.advance, files.values(), dot, saved_at)
-            await self._set_state(state.with_folders(folders))
-        self._changes_recorded = noticed
 
     async def _scan_folders(self, dot: Dot) -> dict[str, Dot]:
         """Return the state's folders, with new empty ones and without those deleted since sign-in."""

@@ -123,73 +123,106 @@ def plan_import(
     Raises:
         InvalidInputError: No column is mapped to a name.
     """
+    entries = _read_roster(table, options)
+    titles = _unify_class_titles(entries, cohorts)
+    matcher = AccountMatcher(cluster_id, accounts, options.default_role)
+    matches, uncertain = _match(matcher, entries, options)
+    imported = _imported_classes(entries, matches, options.default_role)
+    plan = RosterPlan(uncertain=uncertain, new_year=options.new_year and bool(imported[Role.STUDENT]))
+    if plan.new_year:
+        imported[Role.STUDENT].update(titles)
+    taken = [account.username for account in accounts] + [entry.username for entry in entries]
+    planner = _Planner(
+        plan=plan,
+        cluster_id=cluster_id,
+        default_role=options.default_role,
+        usernames=UsernameGenerator(taken),
+        memberships=titles_by_member(cohorts),
+        imported=imported,
+    )
+    listed = {account.person for account in matches.values()}
+    unconfirmed = {match.entry.line for match in plan.unconfirmed}
+    for entry in entries:
+        if entry.line in unconfirmed:
+            continue
+        account = matches.get(entry.line)
+        if entry.problem:
+            listed |= matcher.possible_accounts(entry)
+            plan.skipped.append(entry)
+        elif not entry.active:
+            planner.add_inactive(entry, account)
+        else:
+            planner.add_active(entry, account, "" if matcher.is_username_taken(entry) else entry.username)
+    unlisted = [account for account in accounts if account.person not in listed]
+    plan.departed += _find_leavers(unlisted, planner.memberships, imported)
+    return plan
+
+
+def _read_roster(table: RosterTable, options: RosterOptions) -> list[RosterEntry]:
     mapping = suggest_mapping(table.headings) if options.mapping is None else options.mapping
     if not any(map(mapping.get, (RosterField.NAME, RosterField.FIRST_NAME, RosterField.LAST_NAME))):
         raise InvalidInputError(
             _("The name column is missing. A roster needs a full name, or a first and last name.")
         )
-    entries = read_entries(table, mapping, options.extra_class)
+    return read_entries(table, mapping, options.extra_class)
+
+
+def _unify_class_titles(entries: Sequence[RosterEntry], cohorts: Sequence[CohortRow]) -> list[str]:
+    """Spell each entry's classes as the school does, or else as their first row does. Return all titles."""
     titles = {cohort.title.casefold(): cohort.title for cohort in cohorts}
     for entry in entries:
-        entry.classes = tuple(
-            dict.fromkeys(titles.setdefault(title.casefold(), title) for title in entry.classes)
-        )
-    matcher = AccountMatcher(cluster_id, accounts, options.default_role)
-    matches, uncertain = _match(matcher, entries, options)
-    usernames = UsernameGenerator(
-        [account.username for account in accounts] + [entry.username for entry in entries]
-    )
-    memberships = titles_by_member(cohorts)
-    imported = _imported_classes(entries, matches, options.default_role)
-    listed = {account.person for account in matches.values()}
-    plan = RosterPlan(uncertain=uncertain, new_year=options.new_year and bool(imported[Role.STUDENT]))
-    if plan.new_year:
-        imported[Role.STUDENT].update(titles.values())
-    unconfirmed = {match.entry.line for match in plan.unconfirmed}
-    for entry in (entry for entry in entries if entry.line not in unconfirmed):
-        username = "" if matcher.is_username_taken(entry) else entry.username
-        account = matches.get(entry.line)
-        hashes = identifier_hash(cluster_id, entry.external_id), identifier_hash(cluster_id, entry.email)
-        if entry.problem:
-            listed |= matcher.possible_accounts(entry)
-            plan.skipped.append(entry)
-        elif not entry.active:
-            if account is not None and account.active and account.role is not Role.ADMINISTRATOR:
-                plan.departed.append(Leaver(account, tuple(memberships[account.person]), deactivate=True))
-            else:
-                entry.problem = _("the file marks this person as inactive")
-                plan.skipped.append(entry)
-        elif account is None:
-            role = entry.role or options.default_role
-            person = NewPerson(
-                username or usernames.generate(entry),
-                entry.name,
-                role or Role.STUDENT,
-                *hashes,
-                entry.surname,
-            )
-            plan.new.append(Newcomer(person, entry.classes, role is not None))
-        elif change := _compare(
-            replace(entry, username=username),
-            account,
-            hashes,
-            memberships[account.person],
-            imported[account.role],
-        ):
-            plan.changed.append(change)
+        classes = [titles.setdefault(title.casefold(), title) for title in entry.classes]
+        entry.classes = tuple(dict.fromkeys(classes))
+    return list(titles.values())
+
+
+@dataclass(frozen=True, slots=True)
+class _Planner:
+    """Files each valid entry under one heading of `plan`. See `_imported_classes` for `imported`."""
+
+    plan: RosterPlan
+    cluster_id: bytes
+    default_role: Role | None
+    usernames: UsernameGenerator
+    memberships: Mapping[int, list[str]]
+    imported: dict[Role, set[str]]
+
+    def add_inactive(self, entry: RosterEntry, account: AccountRow | None) -> None:
+        if account is not None and account.active and account.role is not Role.ADMINISTRATOR:
+            classes = tuple(self.memberships[account.person])
+            self.plan.departed.append(Leaver(account, classes, deactivate=True))
         else:
-            plan.unchanged.append(account)
-    plan.departed += _find_leavers(
-        [row for row in accounts if row.person not in listed], memberships, imported
-    )
-    return plan
+            entry.problem = _("the file marks this person as inactive")
+            self.plan.skipped.append(entry)
+
+    def add_active(self, entry: RosterEntry, account: AccountRow | None, username: str) -> None:
+        """`username` is the entry's, or empty if an account has it."""
+        hashes = (
+            identifier_hash(self.cluster_id, entry.external_id),
+            identifier_hash(self.cluster_id, entry.email),
+        )
+        if account is None:
+            role = entry.role or self.default_role
+            username = username or self.usernames.generate(entry)
+            person = NewPerson(username, entry.name, role or Role.STUDENT, *hashes, entry.surname)
+            self.plan.new.append(Newcomer(person, entry.classes, role is not None))
+            return
+        classes = self.memberships[account.person]
+        change = _compare(
+            replace(entry, username=username), account, hashes, classes, self.imported[account.role]
+        )
+        if change:
+            self.plan.changed.append(change)
+        else:
+            self.plan.unchanged.append(account)
 
 
 def _match(
     matcher: AccountMatcher, entries: Sequence[RosterEntry], options: RosterOptions
 ) -> tuple[dict[int, AccountRow], list[UncertainMatch]]:
     """Return the accounts by line, except those that the user has rejected, and the uncertain matches."""
-    matches, uncertain = matcher.match(entries), []
+    matches = matcher.match(entries)
+    uncertain = []
     for entry in entries:
         account = matches.get(entry.line)
         if account and (entry.active or account.active) and not matcher.is_certain(entry, account):

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from itertools import chain, count, product
 
 from lms_desktop.client.people.names import fold_name
@@ -66,38 +66,18 @@ class AccountMatcher:
     def match(self, entries: Sequence[RosterEntry]) -> dict[int, AccountRow]:
         """Return the accounts by line number, and set `problem` on entries that are ambiguous."""
         matches: dict[int, AccountRow] = {}
-        finders: tuple[Callable[[RosterEntry], list[AccountRow]], ...] = (
-            self._by_username,
-            self._by_id,
-            self._by_email,
-            self._by_name,
-        )
+        finders = (self._by_username, self._by_id, self._by_email, self._by_name)
         for only_certain, find in product((True, False), finders):
             claimed = {account.person for account in matches.values()}
-            candidates = [
-                (
-                    entry,
-                    [
-                        account
-                        for account in find(entry)
-                        if account.person not in claimed
-                        and (not only_certain or self.is_certain(entry, account))
-                    ],
-                )
-                for entry in entries
-                if not entry.problem and entry.line not in matches
-            ]
-            claims = Counter(account.person for _entry, accounts in candidates for account in accounts)
-            for entry, accounts in candidates:
-                if len(accounts) == 1 and claims[accounts[0].person] == 1:
-                    matches[entry.line] = accounts[0]
-                elif accounts:
-                    entry.problem = _(
-                        "it is unclear whether this is {usernames}. Add the exact username to the row"
-                    ).format(usernames=", ".join(account.username for account in accounts[:5]))
-        for entry in entries:
-            owners = self._username_owners(entry)
-            if owners and not entry.problem and entry.line not in matches:
+            candidates = []
+            for entry in _unmatched(entries, matches):
+                accounts = [account for account in find(entry) if account.person not in claimed]
+                if only_certain:
+                    accounts = [account for account in accounts if self.is_certain(entry, account)]
+                candidates.append((entry, accounts))
+            matches |= _match_unambiguous(candidates)
+        for entry in _unmatched(entries, matches):
+            if owners := self._username_owners(entry):
                 entry.problem = _("the username {username} belongs to {name}").format(
                     username=owners[0].username, name=owners[0].name
                 )
@@ -177,6 +157,23 @@ class AccountMatcher:
     def _has_other_role(self, entry: RosterEntry, account: AccountRow) -> bool:
         role = entry.role or self._default_role or account.role
         return (role is Role.STUDENT) != (account.role is Role.STUDENT)
+
+
+def _unmatched(entries: Sequence[RosterEntry], matches: dict[int, AccountRow]) -> list[RosterEntry]:
+    return [entry for entry in entries if not entry.problem and entry.line not in matches]
+
+
+def _match_unambiguous(candidates: Sequence[tuple[RosterEntry, list[AccountRow]]]) -> dict[int, AccountRow]:
+    """Match each entry whose only account no other entry claims. Set `problem` on others with an account."""
+    claims = Counter(account.person for _entry, accounts in candidates for account in accounts)
+    matches = {}
+    for entry, accounts in candidates:
+        if len(accounts) == 1 and claims[accounts[0].person] == 1:
+            matches[entry.line] = accounts[0]
+        elif accounts:
+            problem = _("it is unclear whether this is {usernames}. Add the exact username to the row")
+            entry.problem = problem.format(usernames=", ".join(account.username for account in accounts[:5]))
+    return matches
 
 
 def _share_first_name(entry: RosterEntry, account: AccountRow) -> bool:
