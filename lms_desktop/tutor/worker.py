@@ -608,15 +608,17 @@ class RetrievalThread(threading.Thread):
     def _respond(
         self, pending: _PendingQuestion, course: IndexedCourse, classification: Classification
     ) -> None:
-        """Retrieve sources for a classified question, then answer it or pass it to the language model."""
+        """Choose the kind of response that a classified question gets, and give it."""
         request = pending.request
         screening = screen_for_work(request, classification.decision.reason, course.classifier)
         if screening.work_check:
             self._respond_to_work(pending, course, classification, screening.work_check)
             return
         if not screening.allows_generation:
-            request = pending.request = replace(request, hints_only=True)
-        if (study := answer_study_request(request, course)) is not None:
+            request = replace(request, hints_only=True)
+            pending.request = request
+        study = answer_study_request(request, course)
+        if study is not None:
             self._respond_to_study(pending, course, classification, study)
             return
         routed = course.route(request, classification)
@@ -629,6 +631,13 @@ class RetrievalThread(threading.Thread):
             self._report(QuestionUpdate(request.id, decision))
             self._finish(pending, AnswerFinished("records" if is_answered else "", "", ()))
             return
+        self._respond_with_sources(pending, course, routed)
+
+    def _respond_with_sources(
+        self, pending: _PendingQuestion, course: IndexedCourse, routed: RoutedQuestion
+    ) -> None:
+        """Answer a relevant question with quotes, or pass them to the language model."""
+        request = pending.request
         generation = None if request.hints_only else self._generation
         if routed.rephrasings and shows_work(routed.classification.query, course.classifier):
             generation = None  # a rewording would show the model the earlier message
@@ -676,7 +685,8 @@ class RetrievalThread(threading.Thread):
         classification: Classification,
         study: StudyAnswer,
     ) -> None:
-        request, (reason, sources, topic) = pending.request, study
+        request = pending.request
+        reason, sources, topic = study
         is_settled = (
             bool(course.settled)
             and study.decision.verdict is AnswerStatus.ANSWERED

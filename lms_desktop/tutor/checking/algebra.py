@@ -103,7 +103,8 @@ def _solve(equality: Equality, left: Expression, right: Expression) -> tuple[flo
 
 def _is_simplification(equation: _Equation, others: Sequence[_Equation]) -> bool:
     """Tell `2(x + 3) = 2x + 3` from an equation that goes on to be solved, and from a formula."""
-    left, right = equation.left, equation.right
+    left = equation.left
+    right = equation.right
     if left.kind == "variable" or not right.variables or not right.variables <= left.variables:
         return False
     for other in others:
@@ -150,20 +151,30 @@ def _check_solving(equations: Sequence[_Equation]) -> dict[int, StepFinding]:
 
 
 def _check_step(problem: Sequence[_Equation], step: _Equation) -> StepFinding:
-    given = next((equation for equation in problem if equation.roots is not None), None)
-    if given is None or given.roots is None or step.roots is None:
+    given = next((equation.roots for equation in problem if equation.roots is not None), None)
+    if given is None or step.roots is None:
         return StepFinding(StepResult.HOLDS if _is_multiple(problem[-1], step) else StepResult.UNCHECKED)
-    if _has_roots(step, given.roots) or (step.roots and all(is_among(r, given.roots) for r in step.roots)):
+    if _has_roots(step, given) or _are_among(step.roots, given):
         return StepFinding(StepResult.HOLDS)
-    if any(_states(step, root) for root in given.roots):
+    if any(_states(step, root) for root in given):
         return StepFinding(StepResult.ROUNDED if len(step.roots) == 1 else StepResult.UNCHECKED)
-    if not step.is_solved and given.roots and all(is_among(root, step.roots) for root in given.roots):
-        return StepFinding(StepResult.UNCHECKED)  # squaring or clearing a denominator adds solutions
-    if any(_states(step, root) for equation in problem for root in equation.roots or ()):
-        return StepFinding(StepResult.UNCHECKED)  # a candidate that the student may go on to reject
-    if step.is_solved and len(given.roots) > 1 and step.written.may_be_list:
+    if _may_be_valid(problem, step, given):
         return StepFinding(StepResult.UNCHECKED)
     return StepFinding(StepResult.NOT_IMPLIED, _explain_step(problem[-1], step))
+
+
+def _are_among(roots: Sequence[float], others: Sequence[float]) -> bool:
+    """Return whether there are roots, and all of them are among `others`."""
+    return bool(roots) and all(is_among(root, others) for root in roots)
+
+
+def _may_be_valid(problem: Sequence[_Equation], step: _Equation, given: Sequence[float]) -> bool:
+    """Return whether correct work could contain a step that has other roots than the `given` ones."""
+    if not step.is_solved and _are_among(given, step.roots or ()):
+        return True  # squaring or clearing a denominator adds solutions
+    if any(_states(step, root) for equation in problem for root in equation.roots or ()):
+        return True  # a candidate that the student may go on to reject
+    return step.is_solved and len(given) > 1 and step.written.may_be_list
 
 
 def _states(step: _Equation, root: float) -> bool:
@@ -227,23 +238,31 @@ def _check_by_substitution(
     for equation in equations:
         answers = [other for other in solved if other.position > equation.position]
         answers = [other for other in answers if other.variables <= equation.variables]
-        point = {
-            name: Decimal(root) for other in answers for name in other.variables for root in other.roots or ()
-        }
+        point = _stated_values(answers)
         if equation.roots is not None or not len(answers) == len(point) == len(equation.variables):
             continue
-        left = value_at(equation.left, point)
-        right = value_at(equation.right, point)
-        last = answers[-1].position
-        if left is None or right is None or last in results:
-            continue
-        is_exact = all(value == value.to_integral_value() for value in point.values())
-        tolerance = (
-            Decimal("1e-9") if is_exact else _SUBSTITUTION_ERROR * max(abs(left), abs(right), Decimal(1))
-        )
-        if (
-            abs(left - right) > tolerance
-            and not findings.get(last, StepFinding(StepResult.HOLDS)).result.is_wrong
-        ):
-            results[last] = StepFinding(StepResult.NOT_IMPLIED)
+        if _is_false_at(equation, point):
+            last = answers[-1].position
+            is_already_wrong = last in findings and findings[last].result.is_wrong
+            if not is_already_wrong:
+                results[last] = StepFinding(StepResult.NOT_IMPLIED)
     return results
+
+
+def _stated_values(answers: Sequence[_Equation]) -> dict[str, Decimal]:
+    return {
+        name: Decimal(root) for answer in answers for name in answer.variables for root in answer.roots or ()
+    }
+
+
+def _is_false_at(equation: _Equation, point: dict[str, Decimal]) -> bool:
+    """Return whether both sides have a value, and they differ by more than rounding explains."""
+    left = value_at(equation.left, point)
+    right = value_at(equation.right, point)
+    if left is None or right is None:
+        return False
+    if all(value == value.to_integral_value() for value in point.values()):
+        tolerance = Decimal("1e-9")
+    else:
+        tolerance = _SUBSTITUTION_ERROR * max(abs(left), abs(right), Decimal(1))
+    return abs(left - right) > tolerance

@@ -287,18 +287,28 @@ def _with_unit(
         if _is_variables(word, line, letters):
             return number
     unit = number.unit or match["first"] or match["remark"]
-    following = _AFTER_UNIT.match(line, match.end())
-    if following is not None and match["rest"]:
-        starts_new_chain = follows_equals and following["equals"]  # "= 12 and the total = 5"
-        if starts_new_chain or len(match["rest"].split()[-1]) == 1:
-            following = None
-    is_alternative = follows_equals and _NEGATIVE_VALUE.match(line, match.end())  # "x = 3 or -3"
-    if following is not None and not is_alternative:
+    if _calculation_continues(line, match, follows_equals):
         return number._replace(end=match.end(), unit=unit)
-    is_plain_word = first is None or (
-        match[0][0] == " " and "/" not in match[0] and match["first"] == first[0]
-    )
-    return number._replace(end=number.end if is_plain_word else match.end("first"), unit=unit)
+    if first is None or _is_plain_word(match, first):
+        return number._replace(unit=unit)
+    return number._replace(end=match.end("first"), unit=unit)
+
+
+def _calculation_continues(line: str, unit: re.Match[str], follows_equals: bool) -> bool:
+    """Return whether the same calculation goes on after a match of `_UNIT`."""
+    following = _AFTER_UNIT.match(line, unit.end())
+    if following is None:
+        return False
+    if unit["rest"]:
+        starts_new_chain = follows_equals and following["equals"]  # "= 12 and the total = 5"
+        if starts_new_chain or len(unit["rest"].split()[-1]) == 1:
+            return False
+    is_alternative = follows_equals and _NEGATIVE_VALUE.match(line, unit.end())  # "x = 3 or -3"
+    return not is_alternative
+
+
+def _is_plain_word(unit: re.Match[str], first_symbol: re.Match[str]) -> bool:
+    return unit[0][0] == " " and "/" not in unit[0] and unit["first"] == first_symbol[0]
 
 
 def _resolve_times(symbols: list[Symbol]) -> list[Symbol]:

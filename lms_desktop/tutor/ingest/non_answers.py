@@ -76,45 +76,54 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
     """Yield the passages, which must be in reading order, with their `non_answers` filled in."""
     for _, group in groupby(passages, lambda passage: (passage.document, passage.file)):
         file = list(group)
-        sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
-        pages = [passage.page for passage in file for _ in passage.sentences]
-        spans = [(passage, *span) for passage in file for span in passage.sentences]
-        prose = [
-            "" if passage.is_code(start, end) else sentence
-            for sentence, (passage, start, end) in zip(sentences, spans, strict=True)
-        ]
-        continues_line = [flag for passage in file for flag in passage.continued_lines()]
-        marked = {*_find_overviews(prose, pages), *_find_exercises(prose)}
-        marked.update(_find_options(prose, pages, continues_line))
-        for order in (range(len(sentences)), range(len(sentences))[::-1]):
-            for index in order:
-                beside = {index - 1, index + 1} & marked
-                if _IMPERATIVE.match(sentences[index]) and any(
-                    not is_question(sentences[other]) for other in beside
-                ):
-                    marked.add(index)
-        marked.update(list(_find_bare_headings(prose, pages, marked)))
-        marked.update(
-            index
-            for index, (passage, start, end) in enumerate(spans)
-            if passage.is_code(start, end, only_output=True)
-        )
+        marked = _find_non_answers(file)
         first = 0
         for passage in file:
-            indices = range(len(passage.sentences))
+            count = len(passage.sentences)
             yield replace(
-                passage, non_answers=frozenset(index for index in indices if first + index in marked)
+                passage, non_answers=frozenset(index for index in range(count) if first + index in marked)
             )
-            first += len(indices)
+            first += count
+
+
+def _find_non_answers(file: Sequence[Passage]) -> set[int]:
+    """Return indices into all the sentences of a file."""
+    sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
+    spans = [(passage, *span) for passage in file for span in passage.sentences]
+    pages = [passage.page for passage, _start, _end in spans]
+    prose = [
+        "" if passage.is_code(start, end) else sentence
+        for sentence, (passage, start, end) in zip(sentences, spans, strict=True)
+    ]
+    continues_line = [flag for passage in file for flag in passage.continued_lines()]
+    marked = {*_find_overviews(prose, pages), *_find_exercises(prose)}
+    marked.update(_find_options(prose, pages, continues_line))
+    _spread_to_imperatives(sentences, marked)
+    marked.update(list(_find_bare_headings(prose, pages, marked)))
+    for index, (passage, start, end) in enumerate(spans):
+        if passage.is_code(start, end, only_output=True):
+            marked.add(index)
+    return marked
+
+
+def _spread_to_imperatives(sentences: Sequence[str], marked: set[int]) -> None:
+    """Mark each run of imperatives that adjoins a marked sentence other than a question."""
+    indices = range(len(sentences))
+    for index in (*indices, *reversed(indices)):
+        beside = {index - 1, index + 1} & marked
+        if _IMPERATIVE.match(sentences[index]) and not all(is_question(sentences[other]) for other in beside):
+            marked.add(index)
 
 
 def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[int]:
     """Yield each heading of objectives or contents, and the list that follows it on its page."""
-    page, has_markers = None, False
+    page = None
+    has_markers = False
     for index, sentence in enumerate(sentences):
         if heading := _OVERVIEW.search(sentence):
             first_item = sentence[heading.end() :].strip() or "".join(sentences[index + 1 : index + 2])
-            page, has_markers = pages[index], bool(_LIST_ITEM.match(first_item))
+            page = pages[index]
+            has_markers = bool(_LIST_ITEM.match(first_item))
         elif _LIST_ITEM.match(sentence) and (has_markers or sentences[index - 1].endswith(":")):
             has_markers = True
         elif has_markers or sentence.endswith(".") or "%" in sentence:  # a syllabus goes on to its weights
@@ -193,7 +202,8 @@ def _find_exercises(sentences: Sequence[str]) -> Iterator[int]:
         if index - last > _MAX_SETUP_SENTENCES + 1 or _END_OF_EXERCISES.search(sentence):
             is_in_exercises = False
         if _EXERCISES.search(sentence):
-            is_in_exercises, last = True, index - 1
+            is_in_exercises = True
+            last = index - 1
         elif is_question(sentence) or _INSTRUCTION.match(sentence):
             is_multiple_choice = "of the following" in sentence
         elif last == index - 1 and (is_in_exercises or is_multiple_choice) and _OPTION.match(sentence):

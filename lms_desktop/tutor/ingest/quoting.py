@@ -3,7 +3,7 @@
 import re
 import textwrap
 from itertools import groupby
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, without_code_marks
 
@@ -21,6 +21,13 @@ _SPECIAL: Final = re.compile(
     r"(?P<kept>`[^`]+`|\$\$[^$]+\$\$|\$[^\s$](?:[^$]*[^\s$])?\$(?!\d)| \* |(?<=[^\W_])_(?=[^\W_]))"
     r"|[`*_]|\\(?=[^\w\s]|_)|<(?=[A-Za-z/!?])|&(?=#?\w+;)|~(?=~)|(?<=\])[(:]|^[#>+]|^-(?=[- ])"
 )
+
+
+class _Block(NamedTuple):
+    """A paragraph, or a list item with its marker."""
+
+    marker: str
+    words: list[str]
 
 
 def excerpt(layout: str, plain: str, start: int, end: int) -> str:
@@ -92,32 +99,44 @@ def _format_table(lines: list[str]) -> str:
 
 def _format_prose(lines: list[str]) -> str:
     """Rejoin wrapped lines. A blank line, a list marker or a short last line starts a new block."""
-    blocks: list[tuple[str, list[str]]] = []  # list marker and words
-    previous, width = "", max(_MIN_LINE_WIDTH, *map(len, lines))
+    width = max(_MIN_LINE_WIDTH, *map(len, lines))
     is_slide = sum(map(bool, lines)) > 2 and not any(map(_PROSE_OR_FORMULA.search, lines))
+    blocks: list[_Block] = []
+    previous = ""
     for line in map(str.strip, lines):
-        bullet = _BULLET.match(line)
-        if line.startswith(("–", "—")) and not is_slide and len(previous) > width * _FULL_LINE:
-            bullet = bullet if blocks[-1][0] else None  # outside a list, this is a dash in a sentence
-        if bullet:
-            blocks.append(("- ", line[bullet.end() :].split()))
-        elif number := _NUMBER.match(line):
-            blocks.append((number[0], line[number.end() :].split()))
-        elif line and (
-            not previous
-            or _LETTER.match(line)
-            or _ends_block(previous, line, width)
-            or (is_slide and _ends_point(previous, line, width))
-        ):
-            blocks.append(("", line.split()))
+        follows_full_line = not is_slide and len(previous) > width * _FULL_LINE
+        is_dash_in_sentence = line.startswith(("–", "—")) and follows_full_line and not blocks[-1].marker
+        marker, text = ("", line) if is_dash_in_sentence else _split_marker(line)
+        if marker or (line and _starts_paragraph(previous, line, width, is_slide=is_slide)):
+            blocks.append(_Block(marker, text.split()))
         elif line:
-            blocks[-1][1].extend(line.split())
-        previous = line[prefix.end() :].lstrip() if (prefix := bullet or _NUMBER.match(line)) else line
-        previous = previous or line  # a marker may be on a line of its own
-    return "\n\n".join(
-        ("\n" if kind else "\n\n").join(marker + _escape(" ".join(words)) for marker, words in group)
-        for kind, group in groupby(blocks, lambda block: block[0].lstrip("0123456789"))
-    )
+            blocks[-1].words.extend(line.split())
+        previous = text.lstrip() or line  # a marker may be on a line of its own
+    return _join_blocks(blocks)
+
+
+def _split_marker(line: str) -> tuple[str, str]:
+    """Return a line's list marker as Markdown, or "", and the rest of the line."""
+    if bullet := _BULLET.match(line):
+        return "- ", line[bullet.end() :]
+    if number := _NUMBER.match(line):
+        return number[0], line[number.end() :]
+    return "", line
+
+
+def _starts_paragraph(previous: str, line: str, width: int, *, is_slide: bool) -> bool:
+    if not previous or _LETTER.match(line):
+        return True
+    return _ends_block(previous, line, width) or (is_slide and _ends_point(previous, line, width))
+
+
+def _join_blocks(blocks: list[_Block]) -> str:
+    """Put blank lines between blocks, except between the items of one list."""
+    parts = []
+    for list_kind, group in groupby(blocks, lambda block: block.marker.lstrip("0123456789")):
+        separator = "\n" if list_kind else "\n\n"
+        parts.append(separator.join(block.marker + _escape(" ".join(block.words)) for block in group))
+    return "\n\n".join(parts)
 
 
 def _ends_block(line: str, following: str, width: int) -> bool:

@@ -187,6 +187,11 @@ class QuestionAnalysis:
     intent_probs: FloatArray
     rephrase_prob: float  # of the question without the previous one
 
+    @property
+    def top_intent(self) -> Intent:
+        """The likeliest intent."""
+        return INTENTS[int(self.intent_probs.argmax())]
+
 
 class RelevanceClassifier:
     """Classifies questions against one snapshot of a course. Immutable and thread-safe."""
@@ -255,7 +260,8 @@ class RelevanceClassifier:
 
     def decide(self, request: AuthorisedQuestion, analysis: QuestionAnalysis) -> Classification:
         """Apply the thresholds and the closed-document rule to an analysed question."""
-        logit, threshold = log_odds(analysis.features), ANSWER_THRESHOLD + self._threshold_offset
+        logit = log_odds(analysis.features)
+        threshold = ANSWER_THRESHOLD + self._threshold_offset
         verdict, reason = self._verdict(request, analysis, logit, threshold)
         nearest = _nearest_sentence(analysis.vector, self._course)
         if nearest is not None and nearest.document in request.closed:  # closed documents are never quoted
@@ -270,14 +276,14 @@ class RelevanceClassifier:
     def _verdict(
         self, request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float, threshold: float
     ) -> tuple[AnswerStatus, RelevanceReason]:
-        top_intent = INTENTS[int(analysis.intent_probs.argmax())]
-        confidence, is_follow_up = analysis.intent_probs.max(), analysis.follow_up_prob >= _MIN_CONFIDENCE
+        """Decide by intent where that is clear, and otherwise by topic."""
+        top_intent = analysis.top_intent
         if not any(letter.isalnum() for letter in request.text):
             return AnswerStatus.DECLINED, RelevanceReason.NO_WORDS
         record_probs = np.where(_RECORD_INTENT_MASK, analysis.intent_probs, 0)
         if float(record_probs.sum()) >= _RECORD_THRESHOLDS[logit >= threshold]:
             return AnswerStatus.ANSWERED, RelevanceReason(INTENTS[int(record_probs.argmax())].value)
-        if top_intent is Intent.LATE and confidence >= _LATE_THRESHOLD:
+        if top_intent is Intent.LATE and analysis.intent_probs.max() >= _LATE_THRESHOLD:
             return AnswerStatus.ANSWERED, RelevanceReason.LATE
         if not self._course.passages:
             return AnswerStatus.DECLINED, RelevanceReason.NO_TEXT
@@ -285,26 +291,7 @@ class RelevanceClassifier:
             return AnswerStatus.ANSWERED, RelevanceReason.REPHRASE
         if top_intent is Intent.HOMEWORK and _is_course_homework(request, analysis, logit):
             return AnswerStatus.ANSWERED, RelevanceReason.HINT
-        has_topic = content_words(request.text) or _OPERATORS.intersection(request.text)
-        has_no_content = not request.history and not has_topic  # "why?" alone
-        if logit >= threshold and not has_no_content:
-            if is_follow_up:
-                return AnswerStatus.ANSWERED, RelevanceReason.FOLLOW_UP
-            coverage = log_odds(analysis.features, _COVERAGE_WEIGHTS)
-            if coverage >= WEAK_MATCH_THRESHOLD:
-                return AnswerStatus.ANSWERED, RelevanceReason.ON_TOPIC
-            if coverage >= COVERAGE_THRESHOLD:
-                return AnswerStatus.ANSWERED, RelevanceReason.WEAK_MATCH
-        if logit >= DECLINE_THRESHOLD and top_intent is not Intent.DISTRESS:  # never ask to clarify distress
-            if request.confirmed and not has_no_content:
-                return AnswerStatus.ANSWERED, RelevanceReason.CONFIRMED
-            return AnswerStatus.BORDERLINE, RelevanceReason.UNSURE
-        if top_intent is Intent.DISGUISED_CHAT:
-            return AnswerStatus.DECLINED, RelevanceReason.ABOUT_TUTOR
-        is_academic = top_intent in (Intent.SUBJECT, Intent.EXAGGERATION)
-        return AnswerStatus.DECLINED, (
-            RelevanceReason.NOT_IN_MATERIAL if is_academic else RelevanceReason.OFF_TOPIC
-        )
+        return _verdict_by_topic(request, analysis, logit, threshold)
 
     def _asks_to_rephrase(self, text: str, analysis: QuestionAnalysis) -> bool:
         """Tell "simpler please" from "an example of simple interest", which names a topic of its own."""
@@ -317,6 +304,35 @@ class RelevanceClassifier:
             and analysis.features.max_similarity < _OWN_TOPIC_SIMILARITY
             and self._course.lexical.scores(" ".join(topic_words)).max() < _OWN_TOPIC_LEXICAL_SCORE
         )
+
+
+def _verdict_by_topic(
+    request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float, threshold: float
+) -> tuple[AnswerStatus, RelevanceReason]:
+    has_topic = content_words(request.text) or _OPERATORS.intersection(request.text)
+    has_content = request.history or has_topic  # unlike "why?" alone
+    if logit >= threshold and has_content:
+        if analysis.follow_up_prob >= _MIN_CONFIDENCE:
+            return AnswerStatus.ANSWERED, RelevanceReason.FOLLOW_UP
+        coverage = log_odds(analysis.features, _COVERAGE_WEIGHTS)
+        if coverage >= WEAK_MATCH_THRESHOLD:
+            return AnswerStatus.ANSWERED, RelevanceReason.ON_TOPIC
+        if coverage >= COVERAGE_THRESHOLD:
+            return AnswerStatus.ANSWERED, RelevanceReason.WEAK_MATCH
+    is_distress = analysis.top_intent is Intent.DISTRESS  # never ask to clarify it
+    if logit >= DECLINE_THRESHOLD and not is_distress:
+        if request.confirmed and has_content:
+            return AnswerStatus.ANSWERED, RelevanceReason.CONFIRMED
+        return AnswerStatus.BORDERLINE, RelevanceReason.UNSURE
+    return AnswerStatus.DECLINED, _decline_reason(analysis.top_intent)
+
+
+def _decline_reason(intent: Intent) -> RelevanceReason:
+    if intent is Intent.DISGUISED_CHAT:
+        return RelevanceReason.ABOUT_TUTOR
+    if intent in (Intent.SUBJECT, Intent.EXAGGERATION):
+        return RelevanceReason.NOT_IN_MATERIAL
+    return RelevanceReason.OFF_TOPIC
 
 
 @cache

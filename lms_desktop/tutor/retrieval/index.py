@@ -440,22 +440,39 @@ def _summarize(documents: Sequence[Document], contents: Sequence[_Content]) -> B
         for content in contents
         if content.has_passages and content.key.startswith((_TEXT_KEY_PREFIX, _OCR_KEY_PREFIX))
     }
-    notes, unread = [], []
+    notes = []
+    unread = []
     for document in documents:
         number = document.document
-        names = _explain_skipped(document)
-        for file in document.files:
-            is_blank = number not in pending and (number, file.number) not in with_text
-            if reason := reasons.get((number, file.number), _NO_TEXT_NOTE if is_blank else ""):
-                names.setdefault(reason, []).append(file.name)
-        file_count = len(document.files) + len(document.skipped)
-        parts = (join_texts(_list_names(files) * (file_count > 1), reason) for reason, files in names.items())
-        if note := join_texts(*parts) or reasons.get((number, 0)):
+        if note := _document_note(document, reasons, with_text, is_pending=number in pending):
             notes.append((number, note))
-        if file_count and not any((number, file.number) in with_text for file in document.files):
+        has_files = document.files or document.skipped
+        if has_files and not any((number, file.number) in with_text for file in document.files):
             unread.append(number)
     done = len(documents) - len({content.document for content in incomplete})
     return BuildProgress(done, len(documents), tuple(sorted(notes)), tuple(sorted(pending)), tuple(unread))
+
+
+def _document_note(
+    document: Document,
+    reasons: dict[tuple[int, int], Text],
+    with_text: set[tuple[int, int]],
+    *,
+    is_pending: bool,
+) -> Text | None:
+    """Say why files were not read in full. `reasons` and `with_text` are keyed by (document, file)."""
+    names = _explain_skipped(document)
+    for file in document.files:
+        key = (document.document, file.number)
+        if key in reasons:
+            names.setdefault(reasons[key], []).append(file.name)
+        elif not is_pending and key not in with_text:
+            names.setdefault(_NO_TEXT_NOTE, []).append(file.name)
+    has_several_files = len(document.files) + len(document.skipped) > 1
+    parts = [
+        join_texts(_list_names(files) if has_several_files else "", reason) for reason, files in names.items()
+    ]
+    return join_texts(*parts) or reasons.get((document.document, 0))
 
 
 def _explain_skipped(document: Document) -> dict[Text, list[str]]:

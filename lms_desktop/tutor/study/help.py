@@ -68,23 +68,47 @@ class StudyHelp:
             return self._run_task(request.study, request.text)
         if request.attached_text:
             return None
-        typed, previous = parse_request(request.text), request.history[-1][0] if request.history else ""
-        earlier = parse_request(previous)
-        if typed is None or not typed.is_explicit:
-            if request.assignment or asks_about_term(request.text):  # in an assignment, "part 2" is a task
-                return None
-            if earlier and (answer := self._continue(earlier, typed.target if typed else request.text)):
-                return answer
-            if typed and asks_for_gist(request.text):
-                title = parse_reference(typed.target)
-                if title.words and any(title.words <= part.name.words for part in self._match(title)):
-                    return self._summarise(typed.target)
-            return self._summarise(typed.target) if typed and self._names_part(typed.target) else None
+        typed = parse_request(request.text)
+        previous = request.history[-1][0] if request.history else ""
+        if typed is not None and typed.is_explicit:
+            return self._respond_to_explicit(typed, previous, is_in_assignment=bool(request.assignment))
+        if request.assignment or asks_about_term(request.text):  # in an assignment, "part 2" is a task
+            return None
+        return self._respond_to_implicit(request.text, typed, previous)
+
+    def _respond_to_explicit(
+        self, typed: TypedRequest, previous: str, *, is_in_assignment: bool
+    ) -> StudyAnswer | None:
+        """Answer "quiz me" or "summarise week 3". `previous` is the student's last message, or ""."""
         wanted = parse_reference(typed.target)
         is_vague = not (wanted.words or wanted.numbers or wanted.labels)
         if typed.kind is StudyKind.PRACTICE:
-            return self._practise((earlier.target if earlier else previous) if is_vague else typed.target, 0)
-        return None if is_vague and (previous or request.assignment) else self._summarise(typed.target)
+            if not is_vague:
+                return self._practise(typed.target, 0)
+            earlier = parse_request(previous)
+            return self._practise(earlier.target if earlier else previous, 0)
+        if is_vague and (previous or is_in_assignment):
+            return None
+        return self._summarise(typed.target)
+
+    def _respond_to_implicit(
+        self, text: str, typed: TypedRequest | None, previous: str
+    ) -> StudyAnswer | None:
+        """Answer a message that continues an earlier request, or asks what a part of the course is about."""
+        if earlier := parse_request(previous):
+            answer = self._continue(earlier, typed.target if typed else text)
+            if answer:
+                return answer
+        if typed is None:
+            return None
+        asks_about_title = asks_for_gist(text) and self._is_title(parse_reference(typed.target))
+        if asks_about_title or self._names_part(typed.target):
+            return self._summarise(typed.target)
+        return None
+
+    def _is_title(self, wanted: Reference) -> bool:
+        """Return whether a reference has words, and the name of one part contains all of them."""
+        return bool(wanted.words) and any(wanted.words <= part.name.words for part in self._match(wanted))
 
     def _run_task(self, task: StudyTask, text: str) -> StudyAnswer | None:
         parts = [part for part in self.parts if part.document == task.document]
@@ -115,13 +139,14 @@ class StudyHelp:
             return False
         if not wanted.words:
             return bool(wanted.numbers or wanted.pages)
-        return any(wanted.words <= part.name.words for part in self._match(wanted))
+        return self._is_title(wanted)
 
     def _continue(self, earlier: TypedRequest, target: str) -> StudyAnswer | None:
         """Repeat a request for "and week 4?", or complete it with a reply to "Which one do you mean?"."""
         if not (earlier.is_explicit or self._names_part(earlier.target)):
             return None
-        wanted, before = parse_reference(target), parse_reference(earlier.target)
+        wanted = parse_reference(target)
+        before = parse_reference(earlier.target)
         if earlier.kind is StudyKind.PRACTICE:
             return self._practise(target, 0) if self._names_part(target) and not wanted.pages else None
         choices = self._match(before)

@@ -73,7 +73,8 @@ def find_review_questions(index: CourseIndex, rows: Iterable[int]) -> list[Revie
         for block, end in _question_spans(page):
             start, stem_end = block.span("text")
             vector = vectors[sum(first < stem_end for first, _ in page.sentences) - 1]
-            stem, answer = page.text[start:stem_end], _listed_answer((page, *following), end, block["number"])
+            stem = page.text[start:stem_end]
+            answer = _listed_answer((page, *following), end, block["number"])
             questions[stem] = ReviewQuestion(stem, page.quote(start, end), vector, answer)
     return list(questions.values())
 
@@ -89,9 +90,11 @@ def _continued_options(last: Passage, following: Sequence[Passage]) -> list[Pass
 
 def _join(passages: Sequence[Passage]) -> Passage:
     """Undo the chunking of a page, which can separate a question from its options."""
-    page, width = passages[0], max(len(line) for passage in passages for line in passage.layout.split("\n"))
+    page = passages[0]
+    width = max(len(line) for passage in passages for line in passage.layout.split("\n"))
     for passage in passages[1:]:
-        last_line, first_line = page.layout.rpartition("\n")[2], passage.layout.partition("\n")[0]
+        last_line = page.layout.rpartition("\n")[2]
+        first_line = passage.layout.partition("\n")[0]
         is_same_line = (
             len(last_line + first_line) <= width
             and passage.layout[len(first_line) + 1 :][:1].islower()
@@ -126,31 +129,51 @@ def _question_spans(page: Passage) -> Iterator[tuple[re.Match[str], int]]:
     A question is rhetorical unless it has options, follows a heading such as "Review questions", or
     is in a list.
     """
-    marked = _RUN_ON_LIST.sub(lambda run: run[0].replace("? ", "?\n"), mark_breaks(page.layout))
-    blocks = list(_BLOCK.finditer(marked.replace("?\n", f"?{BLOCK_BREAK}")))
-    blocks = [block for block in blocks if not page.is_code(*block.span())]
-    is_question = [bool(_QUESTION.search(block["text"])) for block in blocks]
-    is_entry = [
-        asks and bool(block["marker"] or _ONLY_QUESTIONS.fullmatch(block["text"]))
-        for block, asks in zip(blocks, is_question, strict=True)
-    ]
-    is_under_heading, end = False, 0
+    blocks = _prose_blocks(page)
+    is_under_heading = False
+    end = 0
     for position, block in enumerate(blocks):
         if block.start() < end:
             continue
         text = block["text"]
-        if not (is_question[position] or (is_under_heading and _INSTRUCTION.search(text))):
-            is_under_heading = bool(
-                _HEADING.search(text) or (is_under_heading and (block["number"] or "?" in text))
-            )
+        if not (_is_question(block) or (is_under_heading and _INSTRUCTION.search(text))):
+            continues_section = is_under_heading and bool(block["number"] or "?" in text)
+            is_under_heading = continues_section or bool(_HEADING.search(text))
             continue
         options = _options(blocks[position + 1 :])
         end = (options or [block])[-1].end()
-        neighbours = is_question if block["marker"] else is_entry  # a heading may be followed by a question
-        is_listed = is_entry[position] and sum(neighbours[max(0, position - 1) : position + 2]) > 1
-        is_incomplete = _NEEDS_CONTEXT.search(text) or (_NEEDS_OPTIONS.search(text) and not options)
-        if (is_under_heading or options or is_listed) and len(text) in _QUESTION_CHARS and not is_incomplete:
+        is_for_review = is_under_heading or options or _is_listed(blocks, position)
+        if is_for_review and _is_self_contained(text, has_options=bool(options)):
             yield block, end
+
+
+def _prose_blocks(page: Passage) -> list[re.Match[str]]:
+    """Return each `_BLOCK` that is not code. A question that ends a line also ends its block."""
+    marked = _RUN_ON_LIST.sub(lambda run: run[0].replace("? ", "?\n"), mark_breaks(page.layout))
+    blocks = _BLOCK.finditer(marked.replace("?\n", f"?{BLOCK_BREAK}"))
+    return [block for block in blocks if not page.is_code(*block.span())]
+
+
+def _is_question(block: re.Match[str]) -> bool:
+    return bool(_QUESTION.search(block["text"]))
+
+
+def _is_entry(block: re.Match[str]) -> bool:
+    """Return whether a block could be in a list of questions."""
+    return _is_question(block) and bool(block["marker"] or _ONLY_QUESTIONS.fullmatch(block["text"]))
+
+
+def _is_listed(blocks: Sequence[re.Match[str]], position: int) -> bool:
+    block = blocks[position]
+    is_alike = _is_question if block["marker"] else _is_entry  # a heading may be followed by a question
+    nearby = blocks[max(0, position - 1) : position + 2]
+    return _is_entry(block) and sum(map(is_alike, nearby)) > 1
+
+
+def _is_self_contained(question: str, *, has_options: bool) -> bool:
+    if len(question) not in _QUESTION_CHARS or _NEEDS_CONTEXT.search(question):
+        return False
+    return has_options or not _NEEDS_OPTIONS.search(question)
 
 
 def _options(blocks: Sequence[re.Match[str]]) -> list[re.Match[str]]:
