@@ -106,23 +106,29 @@ def _merge_fraction(glyphs: list[Glyph], near: Sequence[Glyph], bar: _Bar) -> li
     bottom = _nearest_row(glyphs, bar, bar.height - _ROW_HEIGHT * size, bar.height)
     if not (_is_centred(top, bar, size) and _is_centred(bottom, bar, size)):
         return None
-    outside = [glyph for glyph in near if not bar.spans(glyph)]
-    beside = [glyph for glyph in outside if bar.distance_to(glyph) < _MAX_TERM_GAP * size]
+    beside = _glyphs_beside(near, bar, size)
     is_cut = any(_continues(row, glyph) for row in (top, bottom) for glyph in beside)
     if is_cut and not _are_painted_together(top + bottom, glyphs):
         return None
-    level = [glyph for glyph in beside if 0 < bar.height - glyph.baseline < _TOLERANCE * glyph.size]
-    if not (level or (not is_cut and _is_tight(top, bottom, bar, size))):
+    level = next((glyph for glyph in beside if _is_level(glyph, bar)), None)
+    if level is not None:
+        baseline = level.baseline
+        size = level.size
+    elif not is_cut and _is_tight(top, bottom, bar, size):
+        baseline = bar.height - _AXIS_HEIGHT * size
+    else:
         return None
-    fraction = replace(
-        top[0],
-        char=f"{parenthesize(_row_text(top))}/{parenthesize(_row_text(bottom))}",
-        left=bar.left,
-        right=bar.right,
-        baseline=level[0].baseline if level else bar.height - _AXIS_HEIGHT * size,
-        size=level[0].size if level else size,
-    )
+    text = f"{parenthesize(_row_text(top))}/{parenthesize(_row_text(bottom))}"
+    fraction = replace(top[0], char=text, left=bar.left, right=bar.right, baseline=baseline, size=size)
     return _substitute(glyphs, top + bottom, fraction, near)
+
+
+def _glyphs_beside(near: Sequence[Glyph], bar: _Bar, size: float) -> list[Glyph]:
+    return [glyph for glyph in near if not bar.spans(glyph) and bar.distance_to(glyph) < _MAX_TERM_GAP * size]
+
+
+def _is_level(glyph: Glyph, bar: _Bar) -> bool:
+    return 0 < bar.height - glyph.baseline < _TOLERANCE * glyph.size
 
 
 def _nearest_row(glyphs: Sequence[Glyph], bar: _Bar, lowest: float, highest: float) -> list[Glyph]:
@@ -188,9 +194,14 @@ def _substitute(
     position = next(position for position, glyph in enumerate(glyphs) if glyph.index in merged)
     whole.space = glyphs[position].space
     rest = [glyph for glyph in glyphs if glyph.index not in merged]
-    if whole.is_formula:  # `read_glyphs` moves the browser's whole formula
-        return [*rest[:position], whole, *rest[position:]]
-    line = [glyph for glyph in near if glyph.index not in merged and _is_beside(whole, glyph, _TOLERANCE)]
+    if not whole.is_formula:  # `read_glyphs` moves the browser's whole formula
+        line = [glyph for glyph in near if glyph.index not in merged and _is_beside(whole, glyph, _TOLERANCE)]
+        position = _join_line(whole, line, rest, position)
+    return [*rest[:position], whole, *rest[position:]]
+
+
+def _join_line(whole: Glyph, line: Sequence[Glyph], rest: list[Glyph], position: int) -> int:
+    """Return the index in `rest` that puts `whole` on `line`, and set the spaces around it."""
     before = [glyph for glyph in line if glyph.centre < whole.left]
     after = [glyph for glyph in line if glyph.centre > whole.right]
     previous = rest[position - 1] if position else whole
@@ -204,7 +215,7 @@ def _substitute(
         whole.space = after[0].space or "\n"
     if after and rest[position : position + 1] == after[:1]:
         after[0].space = "" if after[0].char in ".,;)" else " "
-    return [*rest[:position], whole, *rest[position:]]
+    return position
 
 
 def _is_beside(whole: Glyph, other: Glyph, max_shift: float) -> bool:

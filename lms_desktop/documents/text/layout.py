@@ -8,7 +8,7 @@ Each line of a transcript starts with `TIME_MARK`, its offset in milliseconds an
 
 import re
 import textwrap
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import Final, NamedTuple
 
@@ -86,7 +86,18 @@ def parenthesize(term: str) -> str:
 
 def join_lines(lines: Sequence[Line], separator: str = "\n") -> str:
     """Return layout text, detecting code by its font or syntax. `separator` goes between other lines."""
-    candidates: list[tuple[bool, Line]] = []
+    parts: list[str] = []
+    for is_candidate, group in groupby(_flag_possible_code(lines), lambda flagged: flagged[0]):
+        block = [line for _, line in group]
+        if is_candidate and _is_code([line for line in block if line.text.strip()]):
+            parts.append(code_block("\n".join(line.text for line in block)))
+        else:
+            parts += (line.text.lstrip(" ") for line in block)
+    return separator.join(parts)
+
+
+def _flag_possible_code(lines: Sequence[Line]) -> Iterator[tuple[bool, Line]]:
+    """Yield each line with whether it is in a block that may be code."""
     block_indent: int | None = None  # set inside a possible code block
     has_body = False  # a line of the block ends in a colon or brace, so indented lines belong to it
     for line in lines:
@@ -98,18 +109,10 @@ def join_lines(lines: Sequence[Line], separator: str = "\n") -> str:
             block_indent = indent if block_indent is None else min(indent, block_indent)
         elif text and block_indent is not None and not (has_body and 0 < indent - block_indent <= 16):
             block_indent = None
-        has_body = block_indent is not None and (
-            has_body or text.split(" #")[0].rstrip().endswith((":", "{"))
-        )
-        candidates.append((block_indent is not None, line))
-    parts: list[str] = []
-    for is_candidate, group in groupby(candidates, lambda candidate: candidate[0]):
-        block = [line for _, line in group]
-        if is_candidate and _is_code([line for line in block if line.text.strip()]):
-            parts.append(code_block("\n".join(line.text for line in block)))
-        else:
-            parts += (line.text.lstrip(" ") for line in block)
-    return separator.join(parts)
+        is_in_block = block_indent is not None
+        opens_body = text.split(" #")[0].rstrip().endswith((":", "{"))
+        has_body = is_in_block and (has_body or opens_body)
+        yield is_in_block, line
 
 
 def _is_code(lines: Sequence[Line]) -> bool:

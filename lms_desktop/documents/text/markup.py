@@ -149,10 +149,7 @@ def read_element(element: Any) -> str:
     """Return the layout text of an HTML or MathML element."""
     match element.tag:
         case "pre":
-            for line_break in element.iter("br"):
-                line_break.text = "\n"
-            is_output = bool(element.xpath("samp | code[@class='language-output']"))
-            return f"\n\n{code_block(element.text_content(), is_output=is_output)}\n\n"
+            return _read_preformatted(element)
         case "code" | "kbd" if element.text_content().strip():
             return f"`{element.text_content()}`"
         case "table" if not element.xpath(".//pre | .//table"):  # otherwise it only lays out the page
@@ -164,12 +161,28 @@ def read_element(element: Any) -> str:
             base, first, *rest = (read_element(part).strip() for part in element)
             return base + script(first, raised=element.tag == "msup") + script("".join(rest), raised=True)
         case "ol" | "ul":
-            start = element.get("start", "")[:9]
-            for number, item in enumerate(element.iterchildren("li"), int(start) if start.isdecimal() else 1):
-                item.set("marker", f"{number}." if element.tag == "ol" else "•")
-    text = _collapse(element.text) + "".join(
-        [read_element(child) + _collapse(child.tail) for child in element]
-    )
+            _set_markers(element)
+    children = [read_element(child) + _collapse(child.tail) for child in element]
+    return _format_element(element, _collapse(element.text) + "".join(children))
+
+
+def _read_preformatted(element: Any) -> str:
+    for line_break in element.iter("br"):
+        line_break.text = "\n"
+    is_output = bool(element.xpath("samp | code[@class='language-output']"))
+    return f"\n\n{code_block(element.text_content(), is_output=is_output)}\n\n"
+
+
+def _set_markers(list_element: Any) -> None:
+    """Give each item its number or bullet, as the attribute "marker"."""
+    start = list_element.get("start", "")[:9]
+    first = int(start) if start.isdecimal() else 1
+    for number, item in enumerate(list_element.iterchildren("li"), first):
+        item.set("marker", f"{number}." if list_element.tag == "ol" else "•")
+
+
+def _format_element(element: Any, text: str) -> str:
+    """Return the layout text of an element whose content has been read as `text`."""
     match element.tag:
         case "br":
             return "\n"

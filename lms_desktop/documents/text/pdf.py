@@ -35,7 +35,8 @@ class _TextLine:
 def read_page_text(text_page: Any) -> str:
     """Return the layout text of a `pypdfium2.PdfTextPage`."""
     text: str = text_page.get_text_range()
-    count, handle = text_page.count_chars(), text_page.raw
+    count = text_page.count_chars()
+    handle = text_page.raw
     if count <= _MAX_ANALYSED_CHARS:
         if len(text) != count:  # offsets into the text are not character indices
             text = "".join(chr(raw.FPDFText_GetUnicode(handle, index)) for index in range(count))
@@ -45,44 +46,77 @@ def read_page_text(text_page: Any) -> str:
 
 
 def _split_lines(glyphs: list[Glyph]) -> list[_TextLine]:
-    lines: list[_TextLine] = []
-    shifted = ""  # a pending superscript or subscript
-    baseline = previous_x = size = 0.0
-    previous_level = 0
+    builder = _LineBuilder()
     for glyph in glyphs:
-        char, space = glyph.char, glyph.space
-        advance, shift = glyph.left - previous_x, glyph.baseline - baseline
-        level = 0  # 1 is raised, -1 lowered
-        if (
-            _MIN_SCRIPT_SHIFT * size < abs(shift) < _MAX_SCRIPT_SHIFT * size
-            and abs(advance) < _COLUMN_GAP * size
-            and not glyph.is_compound
-            and _SCRIPT_BASE.match(lines[-1].last.char)
-            and glyph.size < _MAX_SCRIPT_SIZE * lines[-1].last.size
-        ):
-            level = 1 if shift > 0 else -1
-        if shifted and level != previous_level:
-            lines[-1].cells[-1] += _format_script(shifted, previous_level)
-            shifted = ""
-            if "\n" in space and abs(shift) < _MIN_SCRIPT_SHIFT * size:  # PDFium saw a new line
-                space = " " * (char not in ".,;:)" and (" " in space or advance > _CHAR_WIDTH * size))
-        if level:
-            shifted += " " * bool(shifted and space) + char
+        builder.add(glyph)
+    builder.end_script()
+    return builder.lines
+
+
+class _LineBuilder:
+    """Sorts glyphs, given in reading order, into lines, cells, superscripts and subscripts."""
+
+    def __init__(self) -> None:
+        self.lines: list[_TextLine] = []
+        self._size = 0.0  # of the line's first glyph
+        self._baseline = 0.0
+        self._previous_x = 0.0
+        self._level = 0  # of the previous glyph
+        self._script = ""  # a pending superscript or subscript
+
+    def add(self, glyph: Glyph) -> None:
+        level = self._script_level(glyph)
+        space = glyph.space
+        if self._script and level != self._level:
+            self.end_script()
+            space = self._space_after_script(glyph)
+        if not level:
+            self._add_to_line(glyph, space)
+        elif self._script and space:
+            self._script += f" {glyph.char}"
         else:
-            if not lines or "\n" in space:
-                size = glyph.size
-                lines.append(_TextLine(glyph, glyph))
-            elif space and advance > _COLUMN_GAP * size:
-                lines[-1].cells.append("")
-            else:
-                lines[-1].cells[-1] += space
-            lines[-1].cells[-1] += char
-            lines[-1].last, baseline = glyph, glyph.baseline
-        previous_x = glyph.right - _CHAR_WIDTH * size if glyph.is_compound else glyph.left
-        previous_level = level
-    if shifted:
-        lines[-1].cells[-1] += _format_script(shifted, previous_level)
-    return lines
+            self._script += glyph.char
+        self._previous_x = glyph.right - _CHAR_WIDTH * self._size if glyph.is_compound else glyph.left
+        self._level = level
+
+    def end_script(self) -> None:
+        if self._script:
+            self.lines[-1].cells[-1] += _format_script(self._script, self._level)
+            self._script = ""
+
+    def _script_level(self, glyph: Glyph) -> int:
+        """Return 1 for a superscript, -1 for a subscript, and otherwise 0."""
+        shift = glyph.baseline - self._baseline
+        is_script = (
+            _MIN_SCRIPT_SHIFT * self._size < abs(shift) < _MAX_SCRIPT_SHIFT * self._size
+            and abs(glyph.left - self._previous_x) < _COLUMN_GAP * self._size
+            and not glyph.is_compound
+            and _SCRIPT_BASE.match(self.lines[-1].last.char)
+            and glyph.size < _MAX_SCRIPT_SIZE * self.lines[-1].last.size
+        )
+        if not is_script:
+            return 0
+        return 1 if shift > 0 else -1
+
+    def _space_after_script(self, glyph: Glyph) -> str:
+        """PDFium sees a new line where the text returns to its baseline."""
+        is_on_baseline = abs(glyph.baseline - self._baseline) < _MIN_SCRIPT_SHIFT * self._size
+        if "\n" not in glyph.space or not is_on_baseline:
+            return glyph.space
+        has_gap = " " in glyph.space or glyph.left - self._previous_x > _CHAR_WIDTH * self._size
+        return " " if has_gap and glyph.char not in ".,;:)" else ""
+
+    def _add_to_line(self, glyph: Glyph, space: str) -> None:
+        if not self.lines or "\n" in space:
+            self._size = glyph.size
+            self.lines.append(_TextLine(glyph, glyph))
+        elif space and glyph.left - self._previous_x > _COLUMN_GAP * self._size:
+            self.lines[-1].cells.append("")
+        else:
+            self.lines[-1].cells[-1] += space
+        self.lines[-1].cells[-1] += glyph.char
+        self.lines[-1].last = glyph
+        self._baseline = glyph.baseline
 
 
 def _format_script(text: str, level: int) -> str:
@@ -91,7 +125,8 @@ def _format_script(text: str, level: int) -> str:
 
 def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
     formatted = []
-    origin, was_monospace = 0.0, None
+    origin = 0.0
+    was_monospace = None
     for columns, group in groupby(lines, lambda line: len(line.cells)):
         rows = list(group)
         is_list = all(len(row.cells[0]) < 4 and not row.cells[0][-1].isalnum() for row in rows)
