@@ -123,8 +123,10 @@ class _TreeParser(HTMLParser):
 
     def __init__(self, html: str) -> None:
         super().__init__()
-        self.root, self.is_full = Element("", {}, []), False
-        self._open, self._count = [self.root], 0
+        self.root = Element("", {}, [])
+        self.is_full = False
+        self._open = [self.root]
+        self._count = 0
         self.feed(html.replace("<![", "<!-["))  # html.parser may raise on a marked section
         self.close()
 
@@ -151,7 +153,9 @@ class _TreeParser(HTMLParser):
 def _clean(node: Element | str, course: int, files: str) -> Content:
     if isinstance(node, str):
         return node
-    tag, attrs, classes = node.tag, node.attrs, node.attrs.get("class", "").split()
+    tag = node.tag
+    attrs = node.attrs
+    classes = attrs.get("class", "").split()
     if _DROPPED.fullmatch(tag) or is_hidden_element(tag, attrs) or "katex-html" in classes:
         return None
     if _OMITTED.fullmatch(tag):
@@ -160,7 +164,13 @@ def _clean(node: Element | str, course: int, files: str) -> Content:
         return _image(attrs, files)
     if "math" in classes and (tex := TEX.fullmatch(node.text)):
         return _formula(read_tex(tex), attrs.get("data-spoken"))
-    children = [_clean(child, course, files) for child in node.children]
+    return _rebuild(node, [_clean(child, course, files) for child in node.children], course)
+
+
+def _rebuild(node: Element, children: Content, course: int) -> Content:
+    """Wrap cleaned children in the allowed form of `node`, or in nothing if it has none."""
+    tag = node.tag
+    attrs = node.attrs
     if tag == "a":
         if course and (item := ITEM_URL.fullmatch(attrs.get("href", ""))):
             return h("a", children, href=link("item", course, item[1]))

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final
 
 from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
@@ -221,23 +221,8 @@ async def transcript(app: App, *, topic: str) -> Element:
 
 @lru_cache(maxsize=_CACHED_EXCHANGES)  # while one answer streams, the others need not be parsed again
 def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -> Element:
-    exchange, key = state.exchange, {"topic": topic, "index": index}
-    is_refused = state.status in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED) and not state.hides_refusal
-    actions = []
-    if state.is_running:
-        actions.append(button(_("Stop"), call("tutor.stop", topic=topic), "stop"))
-    elif state.failure and state.retryable:
-        actions.append(button(_("Try again"), call("tutor.ask_again", **key)))
-    elif state.is_deferred:
-        actions.append(button(_("Explain"), call("tutor.ask_again", **key)))
-    elif state.status is AnswerStatus.BORDERLINE:
-        actions.append(button(_("Answer anyway"), call("tutor.ask_again", confirm=True, **key)))
-    elif state.reason_code == RelevanceReason.WHICH_DOCUMENT:
-        for number, source in enumerate(state.sources):
-            actions.append(
-                button(joined(source.title, source.name), call("tutor.ask_again", document=number, **key))
-            )
-    if is_refused or state.failure not in ("", "cancelled") or (exchange and exchange.may_need_instructor):
+    actions = _next_step_buttons(state, topic, index)
+    if _may_need_instructor(state):
         actions.append(
             button(_("Ask the instructor"), call("tutor.compose", topic=topic, text=state.question))
         )
@@ -255,6 +240,30 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
         h("div.actions", actions),
         data_reveal=state.is_running,
     )
+
+
+def _next_step_buttons(state: ExchangeState, topic: str, index: int) -> list[Element]:
+    ask_again = partial(call, "tutor.ask_again", topic=topic, index=index)
+    if state.is_running:
+        return [button(_("Stop"), call("tutor.stop", topic=topic), "stop")]
+    if state.failure and state.retryable:
+        return [button(_("Try again"), ask_again())]
+    if state.is_deferred:
+        return [button(_("Explain"), ask_again())]
+    if state.status is AnswerStatus.BORDERLINE:
+        return [button(_("Answer anyway"), ask_again(confirm=True))]
+    if state.reason_code == RelevanceReason.WHICH_DOCUMENT:
+        return [
+            button(joined(source.title, source.name), ask_again(document=number))
+            for number, source in enumerate(state.sources)
+        ]
+    return []
+
+
+def _may_need_instructor(state: ExchangeState) -> bool:
+    is_refused = state.status in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED) and not state.hides_refusal
+    has_failed = state.failure not in ("", "cancelled")
+    return is_refused or has_failed or bool(state.exchange and state.exchange.may_need_instructor)
 
 
 def _answer(state: ExchangeState, course: int) -> Content:
@@ -278,7 +287,8 @@ def _answer(state: ExchangeState, course: int) -> Content:
 
 
 def _generated(state: ExchangeState, title: str) -> Element:
-    text, warning = render_message(state.generated_text), ""
+    text = render_message(state.generated_text)
+    warning = ""
     if count := len(state.unsupported):
         text = highlight(text, map_spans(state.generated_text, text.text, state.unsupported))
         warning = ngettext(
