@@ -58,7 +58,7 @@ FAULTS = {
     "one copy is durable": (*REPLICAS, "self._persistent) >= required", "self._persistent) >= 1"),
     "transferred grade is penalised twice": (
         "client/gradebook/grade_transfers.py",
-        "e2e/gradebook/test_transfers.py::test_transferred_grade_is_not_penalised_for_late_work_in_the_new_course",
+        "e2e/gradebook/test_grade_transfers.py::test_transferred_grade_is_not_penalised_for_late_work_in_the_new_course",
         "row=replace(row, submission=None),",
         "row=row,",
     ),
