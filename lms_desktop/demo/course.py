@@ -16,6 +16,7 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.console import report
+from lms_desktop.demo.content.people import PASSPHRASE
 from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
 from lms_desktop.demo.school import DemoSchool, due_in_days, sample_courses
@@ -184,6 +185,8 @@ async def wait_for_write(session: Session, item: OutboxItem, state: ItemState = 
 
 class SingleCourseSchool(DemoSchool):
     """The windowed demo's school with one given course instead of the bundled ones."""
+
+    prepared_passphrase = PASSPHRASE
 
     def __init__(self, folder: Path, content: DemoCourse) -> None:
         super().__init__(folder, timeouts=INTERACTIVE)

@@ -4,6 +4,7 @@ People act through the client API, as the app does. Their real windows run offsc
 """
 
 import contextlib
+from collections.abc import Sequence
 from pathlib import Path
 
 from lms_desktop.client import signin
@@ -17,6 +18,7 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.demo.cluster import find_leader, poll_until, verify_on
 from lms_desktop.demo.console import report
+from lms_desktop.demo.content.people import PASSPHRASE
 from lms_desktop.demo.course import POINTS, DemoCourse, publish, wait_for_write
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode
 from lms_desktop.demo.school import DemoSchool
@@ -27,6 +29,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.offscreen import OffscreenWindow
 
 GRADE = 1_800  # hundredths of a point
+SHOWN_TIMEOUT_S = 30.0
 
 
 class DemoScenario:
@@ -79,7 +82,9 @@ class DemoScenario:
             await self._close_windows()
 
     async def _start(self) -> None:
+        self._school.prepared_passphrase = PASSPHRASE
         self._administrator = await self._school.create_cluster()
+        await self._school.confirm_storage_nodes(self._administrator)
         for node in self._school.nodes:
             line = _("Node {name}: process {pid}, {host}:{port}")
             report(line.format(name=node.name, pid=node.pid, host=node.host, port=node.port), indent=1)
@@ -97,7 +102,7 @@ class DemoScenario:
                 for file in stored.files:
                     await stored.read(file)
         report(_("Every node has a copy of the files."), indent=1)
-        await self._screenshot("1-course", self._student, Route("course", self._course))
+        await self._screenshot("1-course", self._student, Route("course", self._course), self._content.title)
 
     async def _submit(self) -> None:
         student, (name, data) = self._student, self._content.submission
@@ -115,7 +120,9 @@ class DemoScenario:
         report(
             line.format(student=student.person.name, file=name, nodes=", ".join(receipt.stored_on)), indent=1
         )
-        await self._screenshot("2-submitted", student, self._assignment_screen("assignment"))
+        await self._screenshot(
+            "2-submitted", student, self._assignment_screen("assignment"), receipt.short_code, name
+        )
 
     async def _kill_leader(self) -> None:
         await self._close_windows()
@@ -137,7 +144,7 @@ class DemoScenario:
             return any(row.name == old.name and not row.online for row in page.machines)
 
         await poll_until(shown_offline, _("The killed node is still shown as online."))
-        await self._screenshot("3-failover", self._administrator, Route("machines"))
+        await self._screenshot("3-failover", self._administrator, Route("machines"), _("Offline"))
 
     async def _verify(self) -> None:
         status, output = await verify_on(self._receipt, self._node_of(self._student))
@@ -163,7 +170,8 @@ class DemoScenario:
         )
         assert sent is not None  # there was no earlier draft
         await wait_for_write(instructor, sent.item)
-        await self._screenshot("4-grading", instructor, self._assignment_screen("grading"))
+        grading = self._assignment_screen("grading", student=row.student)
+        await self._screenshot("4-grading", instructor, grading, row.name, feedback)
         preview = await grades.preview_release(instructor, assignment=assignment)
         await grades.release_grades(instructor, preview=preview)
 
@@ -177,7 +185,7 @@ class DemoScenario:
         line = _("{name} received {score}: {feedback}")
         score = f"{GRADE // 100}/{POINTS // 100}"
         report(line.format(name=student.person.name, score=score, feedback=feedback), indent=1)
-        await self._screenshot("5-graded", student, self._assignment_screen("assignment"))
+        await self._screenshot("5-graded", student, self._assignment_screen("assignment"), feedback)
 
     async def _ask(self) -> None:
         await self._school.encoder_download.wait(lambda status: report(status, indent=1))
@@ -189,7 +197,7 @@ class DemoScenario:
         exchange = await ask_tutor(self._student, self._course, self._content.question)
         window = self._window(self._student)
         await window.show_answer(exchange, self._content.title)
-        self._save("6-tutor", window)
+        await self._save("6-tutor", window, [self._content.question])
 
     async def _move(self, session: Session, node: DemoNode) -> Session:
         """Sign a person out, and in again on another node once it has applied all committed entries."""
@@ -211,8 +219,8 @@ class DemoScenario:
     def _node_of(self, session: Session) -> DemoNode:
         return next(node for node in self._school.nodes if node.link is session.link)
 
-    def _assignment_screen(self, name: str) -> Route:
-        return Route(name, self._assignment, self._content.title)
+    def _assignment_screen(self, name: str, student: int | None = None) -> Route:
+        return Route(name, self._assignment, self._content.title, student)
 
     def _window(self, session: Session) -> OffscreenWindow:
         if session not in self._windows:
@@ -221,13 +229,17 @@ class DemoScenario:
             )
         return self._windows[session]
 
-    async def _screenshot(self, name: str, session: Session, route: Route) -> None:
+    async def _screenshot(self, name: str, session: Session, route: Route, *expected: str) -> None:
         window = self._window(session)
         await window.navigate(route)
-        self._save(name, window)
+        await self._save(name, window, expected)
 
-    def _save(self, name: str, window: OffscreenWindow) -> None:
+    async def _save(self, name: str, window: OffscreenWindow, expected: Sequence[str]) -> None:
+        """Save a screenshot once the page shows all of the `expected` texts."""
         path = self._output / f"{name}.png"
+        for text in expected:
+            if not await window.wait_for_text(text, SHOWN_TIMEOUT_S):
+                raise DemoError(_("The window does not show “{text}”.").format(text=text), location=path.name)
         path.write_bytes(window.screenshot())
         report(_("Screenshot: {name}").format(name=path.name), indent=1)
 

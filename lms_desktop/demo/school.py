@@ -139,6 +139,12 @@ class DemoSchool:
         await asyncio.gather(*joined)
         await wait_for_voters(self.nodes)
 
+    async def confirm_storage_nodes(self, administrator: Session) -> None:
+        """Confirm the nodes that became storage nodes by themselves, as the Computers page asks."""
+        overview = await machines.load_overview(administrator, include_tutors=False)
+        for row in overview.unconfirmed_storage:
+            await machines.set_storage_node(administrator, machine=row.machine, storage_node=True)
+
     async def seed(self, on_progress: Callable[[str], None]) -> None:
         """Create the school with its people and content. It can be cancelled at any point.
 
@@ -158,9 +164,13 @@ class DemoSchool:
                 hint=_("Close other programs and start the demo again."),
             ) from error
 
+    async def ask_sample_questions(self) -> None:
+        """Add the content's tutor conversations, if it has any. Call it after `seed`, in the background."""
+
     async def _populate(self, on_progress: Callable[[str], None]) -> None:
         on_progress(_("Creating the school on computer A"))
         administrator = await self.create_cluster()
+        await self.confirm_storage_nodes(administrator)
         on_progress(_("Adding people"))
         instructor, students = await self.add_people(administrator)
         await self._add_courses(administrator, instructor, students, on_progress)

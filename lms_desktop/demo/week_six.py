@@ -5,14 +5,16 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from lms_desktop.client.cohorts import cohorts
+from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import create_course, enrol
-from lms_desktop.client.machines import machines
+from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.clock import PastClock
 from lms_desktop.demo.content import algorithms, biology, discussions, reading
+from lms_desktop.demo.content.homework import check_sample_files
 from lms_desktop.demo.content.lab_group import ASSISTANT
 from lms_desktop.demo.content.people import CLASS, CLASS_TITLE, NEWCOMER, PASSPHRASE
 from lms_desktop.demo.content.term import Classroom, PastSession, Term
@@ -27,18 +29,12 @@ class WeekSixSchool(DemoSchool):
     """Plays five weeks of lessons on the first node, whose clock starts in the past. Then the others join."""
 
     prepared_passphrase = PASSPHRASE
+    _classroom: Classroom
 
     def __init__(
-        self,
-        folder: Path,
-        names: tuple[str, ...] = NODE_NAMES,
-        *,
-        timeouts: ClientTimeouts = UNATTENDED,
-        tutor_timeout_s: float = 60.0,
+        self, folder: Path, names: tuple[str, ...] = NODE_NAMES, *, timeouts: ClientTimeouts = UNATTENDED
     ) -> None:
-        """`seed` skips the questions that the tutor has not answered within `tutor_timeout_s`."""
         super().__init__(folder, names, timeouts=timeouts)
-        self._tutor_timeout_s = tutor_timeout_s
         first = self.nodes[0]
         clock_file = first.folder / "clock"
         self._clock = PastClock(clock_file, Term.start_ms())
@@ -46,24 +42,29 @@ class WeekSixSchool(DemoSchool):
         first.command = tuple(subprocess_command("demo-node", str(clock_file)))
 
     async def _populate(self, on_progress: Callable[[str], None]) -> None:
-        """The class comes first, then its work, the other nodes and the tutor."""
-        administrator, classroom = await self._seed_past(on_progress)
+        """The class comes first, then its work, then the other nodes."""
+        administrator, self._classroom = await self._seed_past(on_progress)
         on_progress(_("Connecting computers B and C"))
         await self.join_other_nodes(administrator)
-        await self._assign_machine_roles(administrator)
-        on_progress(_("Indexing materials and adding sample discussions"))
-        await discussions.ask_tutor_questions(classroom, self._tutor_timeout_s)
-        for session in (administrator, classroom.instructor, *classroom.students.values()):
-            session.sign_out()
+        await self.confirm_storage_nodes(administrator)
+        for node in self.nodes[1:2]:  # not the leader, which the user is invited to power off
+            await host_tutor(administrator, node)
+        administrator.sign_out()
+
+    async def ask_sample_questions(self) -> None:
+        """Let a few students ask the tutor. This is not part of `seed`, because indexing takes a while."""
+        await discussions.ask_tutor_questions(self._classroom)
 
     async def _seed_past(self, on_progress: Callable[[str], None]) -> tuple[Session, Classroom]:
         """Play the term until today. Return the administrator's session and the class's main course."""
         try:
             on_progress(_("Creating the school on computer A"))
-            administrator = await self.create()
+            administrator, files = await asyncio.gather(self.create(), check_sample_files())
             on_progress(_("Adding people"))
             instructor, *students = await self._add_accounts(administrator, (INSTRUCTOR, *CLASS))
-            classroom = await self._create_class(administrator, instructor, students)
+            course = await self._create_class(administrator, instructor, students)
+            by_username = {student.person.username: student for student in students}
+            classroom = Classroom(course, instructor, by_username, files)
             on_progress(_("Adding six weeks of work"))
             term = Term(self._clock)
             algorithms.schedule(term, classroom)
@@ -86,31 +87,30 @@ class WeekSixSchool(DemoSchool):
         )
         if len(invited.invitations) < len(new):
             raise DemoError(invited.failure or invited.rejected[0][1])
-        sessions = await asyncio.gather(
-            *(self.first_sign_in(self.nodes[0], invitation) for invitation in invited.invitations)
-        )
-        return [PastSession(session, self.nodes[0].user_data, self._clock) for session in sessions]
+        node = self.nodes[0]
+        sessions: dict[str, Session] = {}
+
+        async def accept(invitation: PrintableInvitation) -> None:
+            session = await self.first_sign_in(node, invitation)
+            sessions[invitation.username] = PastSession(session, node.user_data, self._clock)
+            session.sign_out()
+
+        await run_concurrently(invited.invitations, accept, limit=len(new))
+        return [sessions[person.username] for person in new]
 
     async def _create_class(
         self, administrator: Session, instructor: Session, students: Sequence[Session]
-    ) -> Classroom:
+    ) -> int:
+        """Enrol the students in the main course as a class, and return the course's ID."""
         members = [student.person.number for student in students]
         cohort = await cohorts.save_cohort(administrator, title=CLASS_TITLE, added=members)
         course = (await create_course(instructor, algorithms.COURSE)).record_id
         await cohorts.link_cohort(instructor, course=course, cohort=cohort)
-        return Classroom(course, instructor, {student.person.username: student for student in students})
+        return course
 
     async def _create_elective(self, main: Classroom) -> Classroom:
         students = {username: main.students[username] for username in biology.STUDENTS}
         course = (await create_course(main.instructor, biology.COURSE)).record_id
         members = tuple(student.person.number for student in students.values())
         await enrol(main.instructor, course=course, students=members)
-        return Classroom(course, main.instructor, students)
-
-    async def _assign_machine_roles(self, administrator: Session) -> None:
-        """Confirm the storage nodes, and host the tutor on the second so that only one indexes."""
-        overview = await machines.load_overview(administrator, include_tutors=False)
-        for row in overview.unconfirmed_storage:
-            await machines.set_storage_node(administrator, machine=row.machine, storage_node=True)
-        for node in self.nodes[1:2]:
-            await host_tutor(administrator, node)
+        return Classroom(course, main.instructor, students, main.files)

@@ -25,6 +25,7 @@ NAMES = (
     "autograde",
     "checking",
     "cluster",
+    "demo",
     "exam",
     "failover",
     "gateway",

@@ -21,6 +21,7 @@ from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.people.people import filter_never_signed_in, list_accounts
 from lms_desktop.client.session import Session
+from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.clock import PastClock, read_clock
 from lms_desktop.demo.cluster import find_leader
 from lms_desktop.demo.content import algorithms, answers, halving
@@ -31,6 +32,7 @@ from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.protocol.local import GetClusterTime
 from lms_desktop.school.deadlines import DAY, MINUTE, to_local
 from lms_desktop.school.submissions.submission_status import list_student_statuses
+from lms_desktop.school.tutor.tutor import list_author_exchanges
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from lms_desktop.trust.keyring import normalise_passphrase
 from lms_desktop.trust.primitives import KdfParams, derive_key
@@ -44,7 +46,7 @@ def real_ms() -> int:
 
 @pytest.fixture
 def school(tmp_path: Path) -> Iterator[WeekSixSchool]:
-    with closing(WeekSixSchool(tmp_path, tutor_timeout_s=0)) as school:
+    with closing(WeekSixSchool(tmp_path)) as school:
         yield school
 
 
@@ -130,6 +132,24 @@ def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(sc
     asyncio.run(scenario())
 
 
+@pytest.mark.slow
+@pytest.mark.real_kdf
+def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_path: Path) -> None:
+    async def scenario(school: WeekSixSchool) -> None:
+        await school.seed(lambda _stage: None)
+        await school.ask_sample_questions()
+        yusuf = await open_session(school, "yusuf")
+        course = next(row.course for row in await list_courses(yusuf) if row.content == algorithms.COURSE)
+        await eventually(
+            lambda: yusuf.query(list_author_exchanges, yusuf.person.number, course, 0), "the conversation"
+        )
+        await school.kill(school.nodes[0])
+        await school.ask_sample_questions()
+
+    with closing(WeekSixSchool(tmp_path, ("A",), timeouts=INTERACTIVE)) as school:
+        asyncio.run(scenario(school))
+
+
 async def check_instructor(omar: Session) -> None:
     course = next(row.course for row in await list_courses(omar) if row.content == algorithms.COURSE)
     details = await load_course_details(omar, course=course)
@@ -163,7 +183,7 @@ async def check_instructor(omar: Session) -> None:
     ]
     assert len(scores) == 24
     assert len(set(scores)) > 3
-    assert Counter(item.kind for item in await load_inbox(omar)) == {InboxKind.QUESTION: 2, InboxKind.LATE: 1}
+    assert Counter(item.kind for item in await load_inbox(omar)) == {InboxKind.QUESTION: 2, InboxKind.LATE: 2}
 
 
 async def check_student(mia: Session) -> None:

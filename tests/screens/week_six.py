@@ -97,7 +97,7 @@ async def capture_administrator(camera: Camera, window: AppWindow) -> None:
 
 async def capture_week_six(camera: Camera, folder: Path) -> None:
     """Seed the demo school in `folder`, and take each role's screenshots."""
-    school = WeekSixSchool(folder, tutor_timeout_s=0)  # none of these pages shows the tutor
+    school = WeekSixSchool(folder)
     try:
         await school.seed(print)
         for username, capture in (

@@ -51,11 +51,13 @@ HANDSHAKES: Final = Homework(
     exempt={"oksana": "Away with the school orchestra"},
 )
 SEARCH: Final = Homework(
-    programming.TITLE, week_start(3) + 3, answers.write_search, late={"sander": 2, "thea": 1}
+    programming.TITLE, week_start(3) + 3, answers.write_search, late={"sander": 12, "thea": 11}
 )
 HALVES: Final = Homework(
     halving.TITLE, -2, halving.write_halving, late={"jonas": 1, "mateo": 1}, missing=("emil", "sander")
 )
+_DAYS_TO_GRADE: Final = 2
+"""Later work is still ungraded, which leaves two programs to autograde."""
 _HALVES_RELEASED: Final = ("mia", "amara", "anders", "chloe", "fatima", "hana", "ingrid", "kofi", "thea")
 _HALVES_DRAFTS: Final = ("arjun", "elif", "lucas", "nora")
 
@@ -132,8 +134,9 @@ def schedule(term: Term, classroom: Classroom) -> None:
 def _schedule_work(term: Term, classroom: Classroom) -> None:
     for homework in (STEPS, HANDSHAKES, SEARCH):
         schedule_submissions(term, classroom, homework)
-        graded_day = homework.due_day + 2
-        term.at(school_time(graded_day, "15:10"), save_grades, classroom, homework, classroom.students)
+        graded_day = homework.due_day + _DAYS_TO_GRADE
+        graded = [name for name in classroom.students if homework.late.get(name, 0) < _DAYS_TO_GRADE]
+        term.at(school_time(graded_day, "15:10"), save_grades, classroom, homework, graded)
         term.at(school_time(graded_day, "16:05"), release, classroom, homework.title)
     quiz_day = week_start(4) + 3
     lesson = QuizLesson(term, classroom, SEARCHING_QUIZ, absent=("daniel",))

@@ -6,13 +6,15 @@ from dataclasses import dataclass
 from typing import Final
 
 from lms_desktop.client.discussions import discussions
+from lms_desktop.client.errors import ClientError
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor
-from lms_desktop.demo.cluster import POLL_S
 from lms_desktop.demo.content.algorithms import HALVES, HANDSHAKES, SEARCH
 from lms_desktop.demo.content.term import Classroom, Term, school_time
+from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.school.deadlines import MINUTE
 
+_POLL_S: Final = 0.25
 _REPLY_DELAY_MS: Final = 95 * MINUTE
 _TUTOR_QUESTIONS: Final = {
     "yusuf": "Why does the range never shrink if I write low = middle?",
@@ -123,10 +125,10 @@ async def _reply(classroom: Classroom, question: _Question, thread: int) -> None
         await discussions.mark_read(classroom.students[question.username], item=sent.record_id)
 
 
-async def ask_tutor_questions(classroom: Classroom, timeout_s: float) -> None:
-    """Let a few students ask the tutor. It gives up if the tutor is unavailable, or after `timeout_s`."""
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(timeout_s):
+async def ask_tutor_questions(classroom: Classroom) -> None:
+    """Let a few students ask the tutor. It gives up if the tutor is unavailable or a node is powered off."""
+    with contextlib.suppress(ClientError, TimeoutError):
+        async with asyncio.timeout(DEMO_TIMEOUT_S):
             if not await wait_for_tutor(classroom.instructor, classroom.course):
                 return
             for username, text in _TUTOR_QUESTIONS.items():
@@ -143,4 +145,4 @@ async def wait_for_tutor(session: Session, course: int) -> bool:
         state = (await tutor.get_tutor_state(session, course=course)).state
         if state in ("ready", "down"):
             return state == "ready"
-        await asyncio.sleep(POLL_S)
+        await asyncio.sleep(_POLL_S)

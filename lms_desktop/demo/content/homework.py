@@ -4,22 +4,22 @@ import hashlib
 import random
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any, Final
 
 from lms_desktop.assessment.rubrics import Rubric, RubricSelection, Scores, set_score
 from lms_desktop.client.concurrency import run_concurrently
-from lms_desktop.client.courses.course import add_assignment, add_material
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.submissions.submit import submit_contents
 from lms_desktop.demo.content.term import Classroom, Term, school_time
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
-from lms_desktop.demo.school import ZONE
+from lms_desktop.demo.school import ZONE, sample_courses
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
@@ -71,26 +71,33 @@ class Homework:
         return school_time(self.due_day, DUE_AT)
 
 
-async def publish_assignment(classroom: Classroom, content: Assignment, paths: Sequence[Path] = ()) -> None:
-    """Append an assignment to the plan, and note its ID in `classroom.assignments`."""
-    sent = await add_assignment(classroom.instructor, course=classroom.course, content=content, paths=paths)
+async def check_sample_files() -> dict[str, CheckedFile]:
+    """Validate the PDFs of `sample_courses`, by name. One pass needs only one subprocess."""
+    samples = [
+        sample for course in sample_courses() for sample in (*course["materials"], *course["assignments"])
+    ]
+    checked = await drafts.validate_files([resource("courses", sample["file"]) for sample in samples])
+    return {entry.file.name: entry for entry in checked}
+
+
+async def publish_assignment(classroom: Classroom, content: Assignment, *files: CheckedFile) -> int:
+    """Append an assignment to the plan, and return its ID, which `classroom.assignments` also gets."""
+    sent = await drafts.publish(classroom.instructor, course=classroom.course, content=content, files=files)
     classroom.assignments[content.title] = sent.record_id
+    return sent.record_id
 
 
 async def publish_worksheet(classroom: Classroom, sample: Mapping[str, Any], due: int) -> int:
     """Publish an assignment of `sample_courses` with its PDF, and return its ID."""
     content = Assignment(sample["title"], sample["text"], None, due, ZONE, sample["points"] * 100)
-    await publish_assignment(classroom, content, [resource("courses", sample["file"])])
-    return classroom.assignments[content.title]
+    return await publish_assignment(classroom, content, classroom.files[sample["file"]])
 
 
 async def publish_reading(classroom: Classroom, sample: Mapping[str, Any]) -> None:
     """Publish a material of `sample_courses`."""
-    await add_material(
-        classroom.instructor,
-        course=classroom.course,
-        content=Material(sample["title"]),
-        paths=[resource("courses", sample["file"])],
+    files = [classroom.files[sample["file"]]]
+    await drafts.publish(
+        classroom.instructor, course=classroom.course, content=Material(sample["title"]), files=files
     )
 
 

@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, ParamSpec
 
+from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.session import School, Session
 from lms_desktop.demo.clock import PastClock
 from lms_desktop.demo.school import ZONE
@@ -45,12 +46,14 @@ class Classroom:
 
     Attributes:
         students: By username.
+        files: The bundled PDFs, by name.
         assignments: The IDs of those that have been published so far, by title.
     """
 
     course: int
     instructor: Session
     students: Mapping[str, Session]
+    files: Mapping[str, CheckedFile]
     assignments: dict[str, int] = field(default_factory=dict)
 
 

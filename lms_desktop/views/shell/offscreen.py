@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Coroutine, Sequence
+import time
+from collections.abc import Callable, Coroutine, Iterator, Sequence
+from itertools import product
 from pathlib import Path
 from typing import Any
 
 from PySide6.QtCore import QBuffer, QCoreApplication, QEvent
 from PySide6.QtGui import QFontDatabase, QPixmap
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QLabel, QLineEdit, QPlainTextEdit, QTableView, QTextEdit, QWidget
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.node_client import NodeClient
@@ -66,6 +68,26 @@ def grab(widget: QWidget) -> QPixmap:
     return widget.grab()
 
 
+def _visible_texts(page: QWidget) -> Iterator[str]:
+    for widget in page.findChildren(QWidget):
+        if not widget.isVisible():
+            continue
+        yield widget.accessibleName()
+        if isinstance(widget, QLabel | QLineEdit):
+            yield widget.text()
+        elif isinstance(widget, QTextEdit | QPlainTextEdit):
+            yield widget.toPlainText()
+        elif isinstance(widget, QTableView):
+            model = widget.model()
+            for row, column in product(range(model.rowCount()), range(model.columnCount())):
+                yield str(model.index(row, column).data() or "")
+
+
+def _words(text: str) -> str:
+    """Drop punctuation and spacing, which widgets may escape or change."""
+    return "".join(filter(str.isalnum, text))
+
+
 class OffscreenWindow:
     """A signed-in person's window.
 
@@ -101,6 +123,16 @@ class OffscreenWindow:
         if citations := conversation.states[0].sources:
             shell.page.open_source(citations[0])
             await self._wait_until_rendered()
+
+    async def wait_for_text(self, text: str, timeout_s: float) -> bool:
+        """Wait until the page is rendered and has the words of `text`, in order. Returns False on timeout."""
+        deadline = time.monotonic() + timeout_s
+        while True:
+            await self._wait_until_rendered()
+            if any(_words(text) in _words(shown) for shown in _visible_texts(self._window.shell.page)):
+                return True
+            if time.monotonic() > deadline:
+                return False
 
     def screenshot(self) -> bytes:
         """Return the window as a PNG image of `SIZE` pixels."""
