@@ -20,7 +20,7 @@ from tests.views.course_page import show_tab
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtGui import QAction
 
 from lms_desktop.client import dashboard as dashboard_api
 from lms_desktop.client import signin
@@ -389,7 +389,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     camera.capture("grading-not-submitted", window)
     await camera.capture_page("gradebook", window, Route("gradebook", first.course, page.row.content.title))
     for name in ("scheme", "statistics"):
-        current_page(window).findChild(QPushButton, f"gradebook.{name}").click()
+        current_page(window).findChild(QAction, f"gradebook.more.{name}").trigger()
         await camera.capture_open_dialog(f"gradebook-{name}", window, name)
     await camera.capture_page(
         "course-grades", window, Route("course_grades", first.course, item=rows[0].student)

@@ -68,6 +68,7 @@ class GradebookCell(NamedTuple):
         missing_files: Required files that the submission lacks.
         extended: The end of the student's extension, in Unix ms.
         has_conflict: It is a manual draft that replaced a colleague's grade unseen.
+        is_held: Work arrived after the closing date, and staff have yet to accept it.
     """
 
     latest: GradeMark = GradeMark()
@@ -83,6 +84,7 @@ class GradebookCell(NamedTuple):
     absences: deadlines.Absences = ()
     has_conflict: bool = False
     granted: GrantedTime = NO_GRANTED_TIME
+    is_held: bool = False
 
 
 class GradebookLine(NamedTuple):

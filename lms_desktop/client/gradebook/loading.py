@@ -271,6 +271,7 @@ class GradebookLoader:
                 submitted=status.submission is not None,
                 needs_grading=status.needs_grading,
                 late=is_late(status),
+                is_held=status.held is not None,
                 granted=granted_to(status),
                 extended=status.extended,
                 absences=status.absences,

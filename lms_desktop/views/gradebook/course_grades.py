@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtWidgets import QTabWidget
@@ -25,7 +26,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.history import changes_card
-from lms_desktop.views.gradebook.dialogs import print_reports, report_menu
+from lms_desktop.views.gradebook.dialogs import print_reports
 from lms_desktop.views.gradebook.grade_transfers import OfferGradesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -37,6 +38,7 @@ from lms_desktop.views.widgets.common import (
     divider,
     hbox,
     label,
+    menu_button,
     named,
     set_visible,
     vbox,
@@ -59,7 +61,14 @@ class CourseGradesPage(Page):
         self.course_id = self._course = route.key
         self._student: int = route.item or self.session.person.number
         self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "muted")
-        self._report = report_menu("course_grades.report", _("Signed &report"), self._choose_report)
+        self._report = menu_button(
+            "course_grades.report",
+            _("Signed &report"),
+            [  # Printing also saves, because only files can be verified.
+                ("print", "print", _("Save and &print ..."), partial(self._choose_report, then_print=True)),
+                ("save", "download", _("&Save as PDF ..."), partial(self._choose_report, then_print=False)),
+            ],
+        )
         self._transfer = button(
             _("&Transfer grades ..."),
             "course_grades.transfer",

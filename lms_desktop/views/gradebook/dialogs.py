@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import statistics
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -44,7 +44,7 @@ from lms_desktop.views.grade_changes.preview import (
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
-from lms_desktop.views.widgets.common import Banner, label, menu_button, named, set_visible
+from lms_desktop.views.widgets.common import Banner, label, named, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.import_preview import ImportPreview
@@ -261,18 +261,6 @@ class GradeStatisticsDialog(Dialog):
         text = _("Graded: {n} of {total} · Mean {mean} · Median {median} · Range {low} to {high}")
         texts = {name: format_percent(round(value)) for name, value in values.items()}
         self._summary.setText(text.format(n=len(percents), total=len(book.lines), **texts))
-
-
-def report_menu(name: str, text: str, choose: Callable[..., None]) -> QWidget:
-    """Create a menu that calls `choose(then_print=...)`. Printing also saves: only files can be verified."""
-    return menu_button(
-        name,
-        text,
-        [
-            ("print", "print", _("Save and &print ..."), partial(choose, then_print=True)),
-            ("save", "download", _("&Save as PDF ..."), partial(choose, then_print=False)),
-        ],
-    )
 
 
 async def print_reports(page: Page, paths: list[Path]) -> None:

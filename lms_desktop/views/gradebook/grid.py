@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Sequence
 from operator import attrgetter
 from typing import Any
 
-from PySide6.QtCore import QSignalBlocker, QSize, Qt, Signal
-from PySide6.QtGui import QGuiApplication, QKeyEvent, QKeySequence
+from PySide6.QtCore import QSignalBlocker, Qt, Signal
+from PySide6.QtGui import QColor, QFont, QGuiApplication, QKeyEvent, QKeySequence, QPainter
 from PySide6.QtWidgets import (
     QAbstractItemDelegate,
-    QHeaderView,
     QLineEdit,
-    QStyleOptionHeader,
+    QStyle,
+    QStyledItemDelegate,
     QStyleOptionViewItem,
     QTableView,
     QWidget,
@@ -26,12 +26,13 @@ from lms_desktop.client.gradebook.explanation import format_percent, format_tota
 from lms_desktop.client.grading.grade_csv import UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _
+from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.widgets.common import named, plain_tooltip
-from lms_desktop.views.widgets.tables import PADDING, ROW_HEIGHT, Column, Index, PillDelegate, RowsModel
+from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel
+from lms_desktop.views.widgets.theme import theme
 
-FIRST_ITEM_COLUMN = 2
-ITEM_WIDTH = 140
-NAME_WIDTH = 180
+FIRST_ITEM_COLUMN = 1
+CELL_MARGIN = 3
 LOADING = "…"
 MAX_UNDO = 200
 _STUDENT = attrgetter("student")
@@ -40,22 +41,29 @@ _EDIT_ROLE = _Role.EditRole
 
 
 def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | None]:
-    """Return a cell's text and the tone of its pill. A released grade has no pill."""
+    """Return a cell's text and the tone of its background. A released grade has none."""
     mark = cell.latest
     tone = "danger" if cell.has_conflict else "warning" if cell.is_draft else None
     if mark.exempt:
         return _("Exempt"), tone or ""
     if mark.unreadable:
         return _("unreadable"), "danger"
-    tone = "accent" if cell.needs_grading else tone
+    if cell.needs_grading or cell.is_held:
+        tone = "accent"
     if mark.points is not None:
-        text = format_percent(mark.points) if item.is_override else format_grade(mark.points, item.grading)
-        return _("{points} (late)").format(
-            points=text
-        ) if mark.days_late else text, "danger" if mark.points > item.points else tone
+        return _points_text(
+            item, mark.points, mark.days_late
+        ), "danger" if mark.points > item.points else tone
+    if cell.is_held:
+        return _("after closing"), tone
     if cell.submitted:
         return _("files missing") if cell.missing_files else _("submitted"), tone
     return (_("missing"), "danger") if cell.missing else ("–", tone)
+
+
+def _points_text(item: GradeItem, points: int, days_late: int) -> str:
+    text = format_percent(points) if item.is_override else format_grade(points, item.grading)
+    return _("{points} (late)").format(points=text) if days_late else text
 
 
 def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
@@ -64,6 +72,8 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
         notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
     if cell.needs_grading and cell.latest.points is not None:
         notes.append(_("Work has arrived since this grade. Open it to choose which version counts."))
+    if cell.is_held:
+        notes.append(_("Work arrived after closing. Press Enter to view or accept it."))
     if cell.has_conflict:
         notes.append(_("Two graders edited this grade. Check it before you release."))
     if (cell.latest.points or 0) > item.points:
@@ -98,6 +108,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         self._is_order_in_use = False  # The user has entered a grade since sorting.
         self.unsaved: dict[tuple[int, int], CellEdit] = {}
         self.has_queued_edits = False
+        self._shared_names: set[str] = set()
         self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
     def set_columns(self, book: Gradebook) -> None:
@@ -112,7 +123,6 @@ class GradebookModel(RowsModel[GradebookLine]):
         self.beginResetModel()
         self.book = book
         self.columns = (
-            Column(_("Username"), lambda line: line.username, muted=True),
             Column(_("Total"), self._total_text, strong=True, key=lambda line: _sort_key(line.percent)),
             *(self._item_column(number, item) for number, item in enumerate(book.columns)),
             Column(
@@ -120,8 +130,18 @@ class GradebookModel(RowsModel[GradebookLine]):
                 lambda line: f"{line.read} / {self.book.course.materials}" if line.total else LOADING,
                 key=lambda line: line.read,
             ),
+            Column(_("Username"), lambda line: line.username, tip=lambda line: line.username),
         )
         self.endResetModel()
+
+    def set_rows(self, rows: Sequence[GradebookLine]) -> None:
+        counts = Counter(line.name for line in rows)
+        self._shared_names = {name for name, count in counts.items() if count > 1}
+        super().set_rows(rows)
+
+    def _name_text(self, line: GradebookLine) -> str:
+        name = f"{line.name} ({line.username})" if line.name in self._shared_names else line.name
+        return _("{name} (left)").format(name=name) if line.former else name
 
     def _total_text(self, line: GradebookLine) -> str:
         return format_total(self.book.scheme, line.percent) if line.total else LOADING
@@ -178,8 +198,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         if role == _Role.ToolTipRole:
             return plain_tooltip(self.headerData(section, orientation) or "")
         if orientation == Qt.Orientation.Vertical and role == _Role.DisplayRole and section < self.rowCount():
-            line = self.row_at(section)
-            return _("{name} (left)").format(name=line.name) if line.former else line.name
+            return self._name_text(self.row_at(section))
         return super().headerData(section, orientation, role)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
@@ -241,10 +260,39 @@ class _GradeEditor(QLineEdit):
     before: GradebookCell | None = None
 
 
-class _GradeDelegate(PillDelegate):
+class _GradeDelegate(QStyledItemDelegate):
+    """Tints a whole cell in its tone, which leaves the text more room than a pill would."""
+
     def __init__(self, model: GradebookModel) -> None:
         super().__init__(model)
         self._model = model
+
+    def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
+        self.initStyleOption(option, index)
+        text = option.text
+        option.text = ""
+        option.widget.style().drawControl(
+            QStyle.ControlElement.CE_ItemViewItem, option, painter, option.widget
+        )
+        tone = index.data(TONE_ROLE)
+        box = option.rect.adjusted(CELL_MARGIN, CELL_MARGIN, -CELL_MARGIN, -CELL_MARGIN - 1)
+        font = QFont(option.font)
+        painter.save()
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        if tone is not None:
+            font.setPointSizeF(font.pointSizeF() * 0.9)
+            painter.setPen(Qt.PenStyle.NoPen)
+            painter.setBrush(QColor(theme.colour(f"{tone}_soft" if tone else "window")))
+            painter.drawRoundedRect(box, 4, 4)
+        if option.state & QStyle.StateFlag.State_Selected:
+            painter.setPen(QColor(theme.palette.accent))
+            painter.setBrush(Qt.BrushStyle.NoBrush)
+            painter.drawRoundedRect(box, 4, 4)
+        painter.setFont(font)
+        painter.setPen(QColor(theme.colour(tone or "text")))
+        elided = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideMiddle, box.width())
+        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, elided)
+        painter.restore()
 
     def createEditor(self, parent: QWidget, option: QStyleOptionViewItem, index: Index) -> QWidget:
         self._model.hold_order()
@@ -261,28 +309,6 @@ class _GradeDelegate(PillDelegate):
             self._model.enter(index, editor.text(), editor.before)
 
 
-class _FixedHeader(QHeaderView):
-    """A header of constant thickness. Qt's own measures up to 200 sections through the Python model."""
-
-    def __init__(self, orientation: Qt.Orientation, parent: QWidget) -> None:
-        super().__init__(orientation, parent)
-        self.setDefaultSectionSize(ROW_HEIGHT if orientation == Qt.Orientation.Vertical else ITEM_WIDTH)
-        self.setSectionsClickable(True)
-
-    def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
-        """Elide each line separately, in the middle, because titles often end in a number."""
-        super().initStyleOptionForIndex(option, section)
-        is_title = self.orientation() == Qt.Orientation.Horizontal
-        width = self.sectionSize(section) - PADDING if is_title else NAME_WIDTH - 3 * PADDING
-        elide = self.fontMetrics().elidedText
-        option.text = "\n".join(
-            elide(line, Qt.TextElideMode.ElideMiddle, width) for line in option.text.split("\n")
-        )
-
-    def sizeHint(self) -> QSize:
-        return QSize(NAME_WIDTH, 2 * self.fontMetrics().height() + 18)
-
-
 class GradeGrid(QTableView):
     """Emits `open_requested` on Enter, `student_clicked(line)` and `paste_requested(text)`."""
 
@@ -294,13 +320,10 @@ class GradeGrid(QTableView):
         super().__init__()
         named(self, "gradebook.table", _("Gradebook"))
         self.rows = GradebookModel(self)
-        names, titles = (
-            _FixedHeader(Qt.Orientation.Vertical, self),
-            _FixedHeader(Qt.Orientation.Horizontal, self),
-        )
-        names.setProperty("role", "names")
+        names = NameHeader(self)
+        self.titles = TitleHeader(self)
         self.setVerticalHeader(names)
-        self.setHorizontalHeader(titles)
+        self.setHorizontalHeader(self.titles)
         self.setModel(self.rows)
         self.setItemDelegate(_GradeDelegate(self.rows))
         self.setSelectionMode(QTableView.SelectionMode.ContiguousSelection)
@@ -308,11 +331,10 @@ class GradeGrid(QTableView):
         self.setWordWrap(False)
         self.setTabKeyNavigation(False)
         self.setCornerButtonEnabled(False)
-        names.setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
+        self.setHorizontalScrollMode(QTableView.ScrollMode.ScrollPerPixel)
         names.sectionClicked.connect(lambda row: self.student_clicked.emit(self.rows.row_at(row)))
-        titles.setStretchLastSection(True)
-        titles.setSortIndicatorClearable(True)
-        titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
+        self.titles.setSortIndicatorClearable(True)
+        self.titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
         self.setSortingEnabled(True)
 
     def show_book(self, book: Gradebook) -> None:
@@ -320,9 +342,10 @@ class GradeGrid(QTableView):
         selected = self._selected_cell()
         if not self.rows.columns or self.rows.book.columns != book.columns:
             self.commit_editor()
-            with QSignalBlocker(self.horizontalHeader()):  # The column may be gone, but the order stays.
-                self.horizontalHeader().setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
+            with QSignalBlocker(self.titles):  # The column may be gone, but the order stays.
+                self.titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
             self.rows.set_columns(book)
+            self.titles.fit_titles()
         self.rows.book = book
         shown = {(line.student, line.name, line.username, line.former): line for line in self.rows.rows}
         lines = {(line.student, line.name, line.username, line.former): line for line in book.lines}

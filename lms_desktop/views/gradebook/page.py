@@ -27,7 +27,8 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
 from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
-from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, ITEM_WIDTH, NAME_WIDTH, GradeGrid
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
+from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -39,7 +40,6 @@ from lms_desktop.views.widgets.common import (
     button,
     escape_mnemonics,
     hbox,
-    label,
     menu_button,
     named,
     pill,
@@ -50,7 +50,6 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction
-from lms_desktop.views.widgets.tables import ROW_HEIGHT
 
 PAINT_DELAY_S = 0.05  # lets Qt paint what is already loaded before background work competes with it
 _LINE_AREAS = Changes.GRADES | Changes.SUBMISSIONS | Changes.PROGRESS
@@ -89,84 +88,57 @@ class GradebookPage(Page):
         self.table.rows.cleared.connect(self._on_edit)
         self.table.student_clicked.connect(self._open_student)
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
-        self._status = label("", "small")
+        self._status = ElidedLabel("", "small")
+        self._show_status("")
         self._drafts = named(
             QCheckBox(_("Include &drafts in totals")), "gradebook.drafts", _("Include drafts in totals")
         )
         self._drafts.toggled.connect(lambda _checked: self.refresh())
-        self._former = named(QCheckBox(_("&Former students")), "gradebook.former", _("Former students"))
-        self._former.toggled.connect(lambda _checked: self.refresh())
         self._review = button(_("Review offers"), "gradebook.offers")
         self._offers = Banner("", "accent", self._review)
         self._empty = Card(
             EmptyState("people", _("No students enrolled"), _("Enrol students on the course's People tab."))
         )
         self._create_actions()
-        header = FlowLayout(
-            self._statistics,
-            self._columns,
-            self._scheme,
-            self._reports,
-            self._export_menu,
-            self._release,
-        )
-        hint = ElidedLabel(_("Type points or EX (exempt), or paste from a spreadsheet."), "small")
-        legend = hbox(
+        header = hbox(
             pill(_("Draft"), "warning"),
             pill(_("Needs grading"), "accent"),
-            hint,
             self._status,
-            self._former,
-            self._drafts,
+            FlowLayout(self._drafts, self._export_menu, self._more, self._release),
             stretch=2,
         )
-        self.set_content(
-            wrap_layout(
-                vbox(
-                    vbox(header, self._offers, gap=10),
-                    legend,
-                    vbox(self.table, self._empty),
-                    gap=10,
-                    margins=(0, 10, 0, 12),
-                    stretch=2,
-                )
-            )
-        )
+        grid = vbox(self.table, self._empty)
+        self.set_content(wrap_layout(vbox(header, self._offers, grid, margins=(0, 8, 0, 12), stretch=2)))
 
     def _create_actions(self) -> None:
-        start, context = partial(self.tasks.start, key="action"), self.context
-        self._statistics = button(
-            _("S&tatistics"), "gradebook.statistics", on_click=lambda: start(self._show_statistics())
-        )
-        self._columns = menu_button(
-            "gradebook.columns",
-            _("&Columns"),
-            [
-                (
-                    "add",
-                    "plus",
-                    _("&Add column ..."),
-                    lambda: dialogs.ManualColumnDialog(self, context, self._course).open(),
-                ),
-                ("edit", "edit", _("&Edit column ..."), lambda: start(self._edit_column())),
-                ("delete", "close", _("&Delete column ..."), lambda: start(self._delete_column())),
-            ],
-        )
-        self._scheme = button(
-            _("&Scheme ..."),
-            "gradebook.scheme",
-            accessible_name=_("Grading scheme"),
-            on_click=lambda: SchemeDialog(self, context, self.table.rows.book).open(),
-        )
-        self._reports = dialogs.report_menu("gradebook.reports", _("Re&ports"), self._choose_report_folder)
-        self._export_menu = menu_button(
-            "gradebook.export",
-            _("&Export"),
-            [
-                (layout, "table", _(text), partial(self._choose_export, layout))
-                for layout, text in _EXPORTS.items()
-            ],
-        )
+        start = partial(self.tasks.start, key="action")
+        exports = [
+            (layout, "table", _(text), partial(self._choose_export, layout))
+            for layout, text in _EXPORTS.items()
+        ]
+        choose = self._choose_report_folder
+        reports = [
+            ("reports", "download", _("&Save signed reports ..."), partial(choose, then_print=False)),
+            ("print", "print", _("Save and &print signed reports ..."), partial(choose, then_print=True)),
+        ]
+        self._export_menu = menu_button("gradebook.export", _("&Export"), [*exports, *reports])
+        self._report_actions = self._export_menu.menu().actions()[len(exports) :]
+        self._export_menu.menu().insertSeparator(self._report_actions[0])
+        edits = [
+            ("scheme", "settings", _("Grading &scheme ..."), self._edit_scheme),
+            ("add", "plus", _("&Add column ..."), self._add_column),
+            ("edit", "edit", _("&Edit column ..."), lambda: start(self._edit_column())),
+            ("delete", "close", _("&Delete column ..."), lambda: start(self._delete_column())),
+        ]
+        statistics = ("statistics", "grades", _("S&tatistics"), lambda: start(self._show_statistics()))
+        self._more = menu_button("gradebook.more", _("&More"), [*edits, statistics])
+        menu = self._more.menu()
+        *self._edit_actions, statistics_action = menu.actions()
+        menu.insertSeparator(statistics_action)
+        self._former = menu.addAction(_("&Former students"))
+        self._former.setObjectName("gradebook.more.former")
+        self._former.setCheckable(True)
+        self._former.toggled.connect(lambda _checked: self.refresh())
         self._release = button(
             _("&Release ..."),
             "gradebook.release",
@@ -174,6 +146,10 @@ class GradebookPage(Page):
             tooltip=_("Release the drafts in the selected column"),
             on_click=lambda: start(self._release_column()),
         )
+
+    def _show_status(self, text: str) -> None:
+        """Show what the page is waiting for or, if `text` is empty, how to enter grades."""
+        self._status.set_full_text(text or _("Type points or EX (exempt), or paste from a spreadsheet."))
 
     async def load(self) -> None:
         """Show the first screen of grades, and mark every line for loading."""
@@ -197,10 +173,11 @@ class GradebookPage(Page):
         self.table.rows.update_lines(first_screen)
         set_visible(self.table, bool(book.lines))
         set_visible(self._empty, not book.lines)
-        set_visible(self._reports, course.is_staff)
         set_visible(self._release, not course.archived)
-        for widget in (self._columns, self._scheme):
-            set_visible(widget, course.is_staff and not course.archived)
+        for action in self._report_actions:
+            action.setVisible(course.is_staff)
+        for action in self._edit_actions:
+            action.setVisible(course.is_staff and not course.archived)
         self._start_loading(loader)
         await self._load_offers()
 
@@ -265,8 +242,8 @@ class GradebookPage(Page):
                 self._stale |= students
                 raise
             if self._stale:
-                self._status.setText(_("Calculating totals: {n} left").format(n=len(self._stale)))
-        self._status.setText(_("Some of your changes will appear after syncing.") if is_behind else "")
+                self._show_status(_("Calculating totals: {n} left").format(n=len(self._stale)))
+        self._show_status(_("Some of your changes will appear after syncing.") if is_behind else "")
         self.refresh_after(loader.due_dates)
         self._complete.set()
 
@@ -367,6 +344,12 @@ class GradebookPage(Page):
         )
         dialogs.PasteGradesDialog(self, self.context, self._course, edits).open()
 
+    def _edit_scheme(self) -> None:
+        SchemeDialog(self, self.context, self.table.rows.book).open()
+
+    def _add_column(self) -> None:
+        dialogs.ManualColumnDialog(self, self.context, self._course).open()
+
     async def _edit_column(self) -> None:
         dialogs.ManualColumnDialog(self, self.context, self._course, self._require_item(manual=True)).open()
 
@@ -439,8 +422,10 @@ class GradebookPage(Page):
     def _open_cell(self) -> None:
         """Open a cell's submission or editor. The username opens the first ungraded submission."""
         index, item = self.table.currentIndex(), self._selected_item()
-        line, columns = self.table.rows.row_at(index.row()), self.table.rows.book.columns
-        if index.column() == 0 and columns[0].assignment:
+        line = self.table.rows.row_at(index.row())
+        columns = self.table.rows.book.columns
+        is_username = index.column() == self.table.rows.columnCount() - 1
+        if is_username and columns[0].assignment:
             item = columns[next((number for number, cell in enumerate(line.cells) if cell.needs_grading), 0)]
         if item is None:
             self._open_student(line)

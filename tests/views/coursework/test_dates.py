@@ -12,6 +12,7 @@ from lms_desktop.client.submissions.my_submissions import export_history_csv, lo
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_assignments
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import submit_claiming
@@ -105,6 +106,15 @@ def test_held_work_is_not_called_submitted_or_replaced(
     mia.settle()
     mia.page.table.select(assignment)
     mia.wait_for_text("counts only if your instructor accepts it")
+    mia.settle()
+    side = mia.find("grades.split").widget(1)
+    assert side.widget().width() <= side.viewport().width()
+    omar.window.shell.navigate(Route("gradebook", home))
+    omar.settle()
+    model = omar.page.table.rows
+    row = [line.username for line in model.rows].index("mia")
+    column = [item.title for item in model.book.columns].index("Lenses") + FIRST_ITEM_COLUMN
+    assert model.index(row, column).data() == "after closing"
 
 
 def test_reopening_says_that_the_closing_date_still_applies(omar: Actor, home: int) -> None:

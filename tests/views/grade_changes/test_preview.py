@@ -84,11 +84,11 @@ def test_exemptions_releases_and_columns_are_previewed(omar) -> None:
     assert previewed(omar, "release.changes") == ("18 / 20", "20 / 20", "88% (B)", "96% (A)")
     omar.press("release.cancel")
     select(omar, "Participation")
-    omar.choose_menu_item("gradebook.columns", "gradebook.columns.edit")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.edit")
     omar.type("column_dialog.points", "5")
     omar.press("column_dialog.ok")
     omar.press("grade_changes.ok")
-    omar.choose_menu_item("gradebook.columns", "gradebook.columns.delete")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.delete")
     assert previewed(omar, "delete_column.changes") == ("4 / 5", "–", "88% (B)", "90% (A)")
 
 
@@ -117,7 +117,8 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
     scheme = run(load_scheme(session, number))
     open_coursework(omar, work)
     save_and_return(omar)
-    omar.press("gradebook.scheme")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.scheme")
+    omar.settle()
     omar.press("scheme.ok")
     omar.wait_until_closed("scheme")
     assert (run(course.get_assignment(session, work)).content, run(load_scheme(session, number))) == (

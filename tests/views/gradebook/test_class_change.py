@@ -45,7 +45,8 @@ def test_former_student_keeps_their_work_and_their_grades_follow(open_app) -> No
 
     go(omar, Route("gradebook", old))
     assert student not in {row.student for row in omar.page.table.rows.rows}
-    omar.press("gradebook.former")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.former")
+    omar.settle()
     last = omar.page.table.rows.rows[-1]
     assert (last.student, last.percent) == (student, line.percent)
     go(omar, Route("grading", item.assignment.assignment, "", student))

@@ -20,6 +20,7 @@ from lms_desktop.client.grading.grades import load_grading_list, save_grade_draf
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in
@@ -47,7 +48,7 @@ def select(actor: Actor, title: str) -> int:
     table = actor.page.table
     number = [item.title for item in table.rows.book.columns].index(title)
     table.setFocus()
-    table.setCurrentIndex(table.rows.index(table.rows.rows.index(mia(actor)), number + 2))
+    table.setCurrentIndex(table.rows.index(table.rows.rows.index(mia(actor)), number + FIRST_ITEM_COLUMN))
     return number
 
 
@@ -172,7 +173,7 @@ def test_release_includes_the_cell_being_typed(omar) -> None:
 
 def test_add_column_paste_chart_and_delete(omar) -> None:
     override = select(omar, "Final override")
-    omar.choose_menu_item("gradebook.columns", "gradebook.columns.add")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.add")
     omar.type("column_dialog.title", "Oral")
     omar.press("column_dialog.ok")
     omar.wait_until_closed("column_dialog")
@@ -186,27 +187,31 @@ def test_add_column_paste_chart_and_delete(omar) -> None:
     omar.wait_until_closed("paste_grades")
     omar.settle()
     assert mia(omar).cells[column].latest.points == 950
-    omar.press("gradebook.statistics")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.statistics")
+    omar.settle()
     assert [bar.label for bar in omar.find("statistics.histogram").bars if bar.value] == ["30–39", "90+"]
     omar.press("statistics.ok")
-    omar.choose_menu_item("gradebook.columns", "gradebook.columns.delete")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.delete")
     omar.press("delete_column.ok")
     omar.wait_until(lambda: "Oral" not in [item.title for item in omar.page.table.rows.book.columns])
 
 
 def test_scheme_form_autosaves_and_scales_weights_that_do_not_sum_to_100(omar) -> None:
-    omar.press("gradebook.scheme")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.scheme")
+    omar.settle()
     omar.type("scheme.category.0.weight", "20,0")
     omar.wait_for_text("The weights add up to 40%")
     assert find_label_problems(omar.dialog("scheme")) == []
     omar.dialog("scheme").reject()
-    omar.press("gradebook.scheme")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.scheme")
+    omar.settle()
     omar.wait_for_text("Your unsaved changes were restored.")
     omar.press("scheme.ok")
     omar.press("grade_changes.ok")
     omar.wait_until(lambda: mia(omar).percent == 8500)
     omar.wait_until_closed("scheme")
-    omar.press("gradebook.scheme")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.scheme")
+    omar.settle()
     omar.press("scheme.category.0.remove")
     omar.press("scheme.ok")
     omar.press("grade_changes.ok")
@@ -242,7 +247,8 @@ def test_open_gradebook_hides_totals_and_exports_when_the_scheme_needs_an_update
 
 
 def test_skipped_days_are_checked_and_saved_in_the_scheme(omar) -> None:
-    omar.press("gradebook.scheme")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.scheme")
+    omar.settle()
     omar.find("scheme.tabs").setCurrentIndex(2)
     assert omar.find("scheme.clock").isChecked()
     assert omar.find("scheme.granted_time").isChecked()
@@ -263,7 +269,7 @@ def test_sorted_rows_keep_their_order_while_grades_are_typed(omar) -> None:
         number = [item.title for item in table.rows.book.columns].index("Participation")
         return [(line.username, line.cells[number].latest.points) for line in table.rows.rows if line.total]
 
-    column = select(omar, "Participation") + 2
+    column = select(omar, "Participation") + FIRST_ITEM_COLUMN
     table.sortByColumn(column, Qt.SortOrder.DescendingOrder)
     order = [username for username, _points in participation()]
     table.setCurrentIndex(table.rows.index(0, column))
@@ -279,3 +285,31 @@ def test_sorted_rows_keep_their_order_while_grades_are_typed(omar) -> None:
     assert [username for username, _points in participation()] == order
     table.sortByColumn(column, Qt.SortOrder.DescendingOrder)
     assert [username for username, _points in participation()] != order
+
+
+def test_typing_down_a_column_sorted_by_total_overwrites_nobody(omar) -> None:
+    table = omar.page.table
+    omar.press("gradebook.drafts")
+    number = select(omar, "Participation")
+    table.sortByColumn(0, Qt.SortOrder.DescendingOrder)
+    order = [line.username for line in table.rows.rows]
+    table.setCurrentIndex(table.rows.index(0, number + FIRST_ITEM_COLUMN))
+    for points in range(3):
+        enter(omar, str(points))
+        omar.settle()
+    entered = [(line.username, line.cells[number].latest.points) for line in table.rows.rows]
+    assert entered[:3] == list(zip(order, (0, 100, 200), strict=False))
+
+
+def test_eight_grade_columns_with_whole_titles_fit_a_laptop_screen(omar) -> None:
+    omar.window.resize(1366, 768)
+    for week in range(1, 9):
+        column = ManualColumn(f"Source analysis, week {week}", 1000)
+        omar.run(save_manual_column(omar.window.session, course=omar.page.course_id, column=column))
+    omar.settle()
+    table = omar.page.table
+    sections = range(FIRST_ITEM_COLUMN, FIRST_ITEM_COLUMN + 8)
+    assert table.columnViewportPosition(sections.stop) <= table.viewport().width()
+    titles = [" ".join(table.titles.title_lines(section)) for section in sections]
+    assert titles == [item.title for item in table.rows.book.columns[:8]]
+    assert table.viewport().height() // table.rowHeight(0) >= 13

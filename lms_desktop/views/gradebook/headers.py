@@ -1,0 +1,122 @@
+"""The gradebook's headers. They have a set thickness, because Qt would measure up to 200 sections."""
+
+from __future__ import annotations
+
+from PySide6.QtCore import QRect, QSize, Qt
+from PySide6.QtGui import QColor, QFont, QFontMetrics, QPainter
+from PySide6.QtWidgets import QHeaderView, QStyleOptionHeader, QWidget
+
+from lms_desktop.views.widgets.common import strong_font
+from lms_desktop.views.widgets.tables import PADDING
+from lms_desktop.views.widgets.theme import theme
+
+ROW_HEIGHT = 32
+NAME_WIDTH = 176
+ITEM_WIDTH = 94
+MAX_ITEM_WIDTH = 130
+MAX_TITLE_LINES = 4
+TITLE_POINT_SIZE = 9
+TITLE_MARGIN = 4
+
+
+def wrap_title(title: str, metrics: QFontMetrics, width: int) -> list[str]:
+    """Break a title into at most `MAX_TITLE_LINES` lines of `width` pixels.
+
+    What does not fit is elided in the middle, because titles often end in a number.
+    """
+    lines: list[str] = []
+    for word in title.split():
+        is_last_line = len(lines) == MAX_TITLE_LINES
+        if lines and (is_last_line or metrics.horizontalAdvance(f"{lines[-1]} {word}") <= width):
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    return [metrics.elidedText(line, Qt.TextElideMode.ElideMiddle, width) for line in lines]
+
+
+class NameHeader(QHeaderView):
+    """The students' names, which stay in view while the grid scrolls."""
+
+    def __init__(self, parent: QWidget) -> None:
+        super().__init__(Qt.Orientation.Vertical, parent)
+        self.setProperty("role", "names")
+        self.setDefaultSectionSize(ROW_HEIGHT)
+        self.setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
+        self.setSectionsClickable(True)
+
+    def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
+        super().initStyleOptionForIndex(option, section)
+        metrics = QFontMetrics(strong_font(self.font()))
+        option.text = metrics.elidedText(option.text, Qt.TextElideMode.ElideMiddle, NAME_WIDTH - 2 * PADDING)
+
+    def sizeHint(self) -> QSize:
+        return QSize(NAME_WIDTH, ROW_HEIGHT)
+
+
+class TitleHeader(QHeaderView):
+    """The columns' wrapped titles. The second line of a section's text is a detail, such as "Out of 20"."""
+
+    def __init__(self, parent: QWidget) -> None:
+        super().__init__(Qt.Orientation.Horizontal, parent)
+        self._title_lines = 1
+        self.setDefaultSectionSize(ITEM_WIDTH)
+        self.setSectionsClickable(True)
+
+    def fit_titles(self) -> None:
+        """Widen each column to its longest word, and make room for the title with the most lines."""
+        metrics = QFontMetrics(self._title_font())
+        sections = range(self.count())
+        for section in sections:
+            title, detail = self._texts(section)
+            needed = max(map(metrics.horizontalAdvance, [*title.split(), detail])) + 2 * TITLE_MARGIN + 1
+            self.resizeSection(section, min(max(needed, ITEM_WIDTH), MAX_ITEM_WIDTH))
+        self._title_lines = max((len(self.title_lines(section)) for section in sections), default=1)
+        self.geometriesChanged.emit()
+
+    def title_lines(self, section: int) -> list[str]:
+        """Return a column's title as it is displayed."""
+        title, _detail = self._texts(section)
+        width = self.sectionSize(section) - 2 * TITLE_MARGIN
+        return wrap_title(title, QFontMetrics(self._title_font()), width)
+
+    def _texts(self, section: int) -> tuple[str, str]:
+        title, _separator, detail = self.model().headerData(section, self.orientation()).partition("\n")
+        return title, detail
+
+    def _detail_font(self) -> QFont:
+        font = QFont(self.font())
+        font.setPointSizeF(TITLE_POINT_SIZE)
+        return font
+
+    def _title_font(self) -> QFont:
+        return strong_font(self._detail_font())
+
+    def sizeHint(self) -> QSize:
+        line_height = QFontMetrics(self._title_font()).lineSpacing()
+        return QSize(ITEM_WIDTH, (self._title_lines + 1) * line_height + 4 * TITLE_MARGIN)
+
+    def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
+        """Leave the text and the sort arrow to `paintSection`. Qt's arrow would cover the title."""
+        super().initStyleOptionForIndex(option, section)
+        option.text = ""
+        option.sortIndicator = QStyleOptionHeader.SortIndicator.None_
+
+    def paintSection(self, painter: QPainter, rect: QRect, section: int) -> None:
+        painter.save()
+        super().paintSection(painter, rect, section)
+        painter.restore()
+        _title, detail = self._texts(section)
+        if section == self.sortIndicatorSection():
+            arrow = "↑" if self.sortIndicatorOrder() == Qt.SortOrder.AscendingOrder else "↓"
+            detail = f"{detail} {arrow}".strip()
+        bottom = Qt.AlignmentFlag.AlignHCenter | Qt.AlignmentFlag.AlignBottom
+        box = rect.adjusted(0, 0, 0, -2 * TITLE_MARGIN)
+        painter.save()
+        painter.setFont(self._detail_font())
+        painter.setPen(QColor(theme.palette.muted))
+        painter.drawText(box, bottom, detail)
+        box.adjust(0, 0, 0, -painter.fontMetrics().lineSpacing())
+        painter.setFont(self._title_font())
+        painter.setPen(QColor(theme.palette.text))
+        painter.drawText(box, bottom, "\n".join(self.title_lines(section)))
+        painter.restore()
