@@ -12,7 +12,13 @@ from lms_desktop.assessment.code_tests import (
 )
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.errors import InvalidInputError, as_input_error, as_update_required
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    InvalidInputError,
+    UpdateRequiredError,
+    as_input_error,
+    as_update_required,
+)
 from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
@@ -83,6 +89,14 @@ async def load_suite(session: Session, *, course: int, assignment: int) -> CodeT
     assert isinstance(record.content, VisibleCodeTests | StaffCodeTests)
     with as_update_required():
         return decode(CodeTestSuite, await read_blob(session, record.content.blob), limit=MAX_SUITE_BYTES)
+
+
+async def has_suite(session: Session, *, course: int, assignment: int) -> bool:
+    """Return whether staff have set up tests. An unreadable suite counts, so that opening it says why."""
+    try:
+        return await load_record(session, StaffCodeTests, course=course, assignment=assignment) is not None
+    except (CannotDecryptError, UpdateRequiredError):
+        return True
 
 
 def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rubric:

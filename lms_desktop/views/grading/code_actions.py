@@ -9,7 +9,7 @@ from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.programming.running import read_stored_program
-from lms_desktop.client.programming.suites import load_suite
+from lms_desktop.client.programming.suites import has_suite, load_suite
 from lms_desktop.i18n import _
 from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
 from lms_desktop.views.programming.run_dialog import RunDialog
@@ -21,7 +21,7 @@ from lms_desktop.views.widgets.icons import icon
 
 
 class CodeActions:
-    """Adds Run to the viewer, and the test editor and Autograde to the page's menu."""
+    """Adds Run to the viewer, and the test editor and Autograde to the page's menu, for programs only."""
 
     _grading_list: GradingList
 
@@ -40,20 +40,28 @@ class CodeActions:
             _("Run"), "grading.run", icon_name="play", on_click=lambda: start(self._run())
         )
         viewer.add_tool(self._run_button)
-        viewer.file_changed.connect(self._on_file_changed)
-        self._run_button.hide()
+        viewer.file_changed.connect(self._update_actions)
+        self._has_suite = False
+        for control in (self._run_button, self._edit, self._grade):
+            control.setVisible(False)
 
     def set_grading_list(self, grading_list: GradingList) -> None:
         """Offer the actions that suit the assignment and the user's role."""
         self._grading_list = grading_list
-        self._edit.setVisible(grading_list.row.quiz is None and grading_list.course.is_staff)
-        self._grade.setVisible(grading_list.row.quiz is None)
+        if grading_list.row.quiz is None:
+            self._page.tasks.start(self._find_suite(), key="suite")
 
-    def _on_file_changed(self) -> None:
+    async def _find_suite(self) -> None:
+        row = self._grading_list.row
+        self._has_suite = await has_suite(self._page.session, course=row.course, assignment=row.assignment)
+        self._update_actions()
+
+    def _update_actions(self) -> None:
         stored = self._viewer.stored_files
-        self._run_button.setVisible(
-            stored is not None and any(is_program(file.name) for file in stored.files)
-        )
+        has_program = stored is not None and any(is_program(file.name) for file in stored.files)
+        self._run_button.setVisible(has_program)
+        self._edit.setVisible((self._has_suite or has_program) and self._grading_list.course.is_staff)
+        self._grade.setVisible(self._has_suite)
 
     async def _load_suite(self) -> CodeTestSuite:
         row = self._grading_list.row

@@ -8,29 +8,28 @@ from typing import cast
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
-from PySide6.QtWidgets import QBoxLayout, QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
+from PySide6.QtWidgets import QLabel, QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
-from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
 from lms_desktop.client.grading.grade_history import GradeConflict
 from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.rubric_text import describe_adjustment
-from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
-from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.views.grading.grading_status import release_badge
 from lms_desktop.views.grading.rubric_panel import RubricPanel
+from lms_desktop.views.grading.submission_details import SubmissionDetails, describe_work, other_grader_notice
 from lms_desktop.views.grading.version_picker import VersionPicker
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
+    ElidedLabel,
     ScrollPage,
     button,
     escape_mnemonics,
@@ -45,15 +44,22 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.layouts import FlowLayout, keep_place
 
-REQUEST_PREVIEW_LENGTH = 140
-RECENT_EDIT_MS = 10 * 60 * 1000
+REQUEST_PREVIEW_LENGTH = 240
+MIN_RUBRIC_HEIGHT = 140  # pixels
+MIN_FEEDBACK_LINES = 4
+FEEDBACK_PADDING = 28  # pixels around the caption and the text
+STATUS_HEIGHT = 46  # pixels for three lines
 
 
 class GradingForm(QWidget):
-    """Edits one student's points and feedback. Emits `edited` on every keystroke."""
+    """Edits one student's points and feedback. Emits `edited` on every keystroke.
+
+    Its controls are in the same place for every student. Whatever only some students have is in `details`,
+    which the page lays out.
+    """
 
     edited = Signal()
     next_requested = Signal()
@@ -71,16 +77,14 @@ class GradingForm(QWidget):
         self._maximum = 0
         self._row: GradingRow | None = None
         self.is_dirty = False
-        self._name = label("", "section", wrap=True)
+        self._name = ElidedLabel("", "section")
         self._state = pill()
         self._submission_label = label("", "small", wrap=True)
         self.versions = VersionPicker()
         self._note_text = label("", wrap=True, selectable=True)
-        self._note = Card(
-            label(_("STUDENT COMMENT"), "eyebrow"), self._note_text, role="inset", gap=4, padding=10
-        )
+        self._note = Card(label(_("STUDENT COMMENT"), "eyebrow"), self._note_text, gap=2, padding=10)
         self.points = named(QLineEdit(), "grading.points", _("Points"))
-        self.points.setFixedWidth(90)
+        self.points.setFixedWidth(72)
         self._maximum_label = label("", "muted")
         self.error_banner = Banner("", "danger")
         self._unreadable = Banner("", "danger")
@@ -107,7 +111,8 @@ class GradingForm(QWidget):
         self._keep_theirs_button = button(
             "", "grading.keep_theirs", on_click=lambda: self.conflict_resolved.emit(False)
         )
-        self._conflict_buttons = wrap_layout(hbox(self._keep_mine_button, self._keep_theirs_button, None))
+        self._conflict_banner.layout().addWidget(self._keep_mine_button)
+        self._conflict_banner.layout().addWidget(self._keep_theirs_button)
         self._save_status = label("", "small", wrap=True)
         self.regrade_button = button(
             _("&Update grade ..."), "grading.correct", kind="primary", on_click=self.regrade_requested.emit
@@ -130,46 +135,56 @@ class GradingForm(QWidget):
             edit.installEventFilter(self)
 
     def _lay_out(self) -> None:
-        feedback_field = form_field(_("Feedback (&C)"), self.feedback)
-        fields = ScrollPage(
-            self._submission_label,
-            self.versions,
-            self._note,
+        returned = FlowLayout(self.return_edited, self._open_returned, self._remove_returned)
+        self.details = SubmissionDetails(
             self._unreadable,
             self._other_grader_banner,
             self._conflict_banner,
-            self._conflict_buttons,
             self._request_card,
-            self.rubric,
-            self._points_field,
-            self._completion_field,
-            self._adjustment,
-            self.error_banner,
-            feedback_field,
-            self.regrade_button,
-            hbox(self.return_edited, None),
-            hbox(self.attach_button, None, self.rubric_button),
-            hbox(self._open_returned, self._remove_returned, None),
-            hbox(self.resubmit_button, None),
-            gap=6,
-            padding=0,
+            self._note,
+            self.versions,
+            hbox(self._submission_label, returned, stretch=0),
         )
-        fields.body.setStretchFactor(feedback_field, 1)
-        cast(QBoxLayout, feedback_field.layout()).setStretchFactor(self.feedback, 1)
+        self._rubric_area = ScrollPage(self.rubric, None, padding=0)
+        self._rubric_area.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Ignored)
+        self._rubric_area.setMinimumHeight(MIN_RUBRIC_HEIGHT)
+        self._rubric_area.hide()
+        self._save_status.setMinimumHeight(STATUS_HEIGHT)
+        keep_place(self._history)
+        keep_place(self.resubmit_button)
+        feedback_area = self._create_feedback_area()
+        layout = vbox(
+            self._name,
+            hbox(self._state, None, self._history, self.rubric_button),
+            self._rubric_area,
+            hbox(self._points_field, self._completion_field, None),
+            feedback_area,
+            FlowLayout(self.attach_button, self.resubmit_button, first_at_left=True),
+            hbox(self._save_status, self.regrade_button, stretch=0),
+            gap=4,
+        )
+        layout.setStretchFactor(self._rubric_area, 2)
+        layout.setStretchFactor(feedback_area, 1)
+        self.setLayout(layout)
+
+    def _create_feedback_area(self) -> QWidget:
+        """Return the feedback with the points' error, which borrows its space instead of moving the field."""
+        caption = _caption(_("Feedback (&C)"), self.feedback)
         self.feedback.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Ignored)
-        self.feedback.setMinimumHeight(4 * self.fontMetrics().lineSpacing())
-        status = hbox(self._state, None, self._history)
-        self.setLayout(vbox(self._name, status, fields, self._save_status, gap=6, stretch=2))
+        heading = hbox(caption, None, self._adjustment)
+        area = wrap_layout(vbox(self.error_banner, heading, self.feedback, gap=4, stretch=2))
+        area.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Ignored)
+        area.setMinimumHeight((MIN_FEEDBACK_LINES + 1) * self.fontMetrics().lineSpacing() + FEEDBACK_PADDING)
+        return area
 
     def _create_outcome_widgets(self) -> None:
-        points_line = wrap_layout(hbox(self.points, self._maximum_label, None))
-        self._points_field = form_field(_("Points (&G)"), points_line)
-        self._points_field.findChild(type(self._maximum_label)).setBuddy(self.points)
+        caption = _caption(_("Points (&G)"), self.points)
+        self._points_field = wrap_layout(hbox(caption, self.points, self._maximum_label))
         self._grading = GradingType.POINTS
         self._completion = DropDown("grading.completion", _("Grade"))
         self._completion.addItems([_("Not graded"), _("Complete"), _("Incomplete")])
         self._completion.activated.connect(self._on_completion_chosen)
-        self._completion_field = form_field(_("Grade"), self._completion)
+        self._completion_field = wrap_layout(hbox(_caption(_("Grade"), self._completion), self._completion))
         self._completion_field.hide()
         self._can_return = False
         self.resubmit_button = button(_("Return for resubmission ..."), "grading.resubmit", kind="link")
@@ -192,9 +207,9 @@ class GradingForm(QWidget):
         self._adjustment.hide()
         self._regrades = Regrades()
         self._request_text = label("", wrap=True, selectable=True)
-        self.reply_button = button(_("Reply ..."), "grading.reply", kind="link")
-        heading = hbox(label(_("REGRADE REQUEST"), "eyebrow"), None, self.reply_button)
-        self._request_card = Card(heading, self._request_text, role="inset", gap=2, padding=8)
+        self.reply_button = button(_("Reply ..."), "grading.reply")
+        request = vbox(label(_("REGRADE REQUEST"), "eyebrow", tone="accent"), self._request_text, gap=2)
+        self._request_card = Card(hbox(request, self.reply_button, stretch=0), padding=10)
         self._request_card.hide()
 
     @property
@@ -218,6 +233,7 @@ class GradingForm(QWidget):
         self.rubric_button.setVisible(is_staff and quiz is None and self._grading is GradingType.POINTS)
         if grading_list.rubric != self.rubric.rubric:
             self.rubric.set_rubric(grading_list.rubric)
+            self._rubric_area.setVisible(grading_list.rubric is not None)
             relabel(self.rubric_button, _("Edit rubric") if grading_list.rubric else _("Add rubric"))
 
     def focus_score(self) -> None:
@@ -277,26 +293,17 @@ class GradingForm(QWidget):
         if (old := self._row) and old.student == student.student and old.scale != student.scale:
             self._set_fields(replace(self.value(), scale=old.scale).at_scale(student.scale))
         self._row, self._maximum = student, student.points
-        self._name.setText(student.name)
+        self._name.set_full_text(student.name)
         self._maximum_label.setText(_("of {points}").format(points=format_points(student.points)))
-        released = student.released is not None
-        text, tone = (
-            (_("Changed since release"), "warning")
-            if released and student.has_unreleased_changes
-            else (_("Released, viewed") if student.seen_at is not None else _("Released"), "success")
-            if released
-            else (_("Draft"), "warning")
-            if student.latest_grade
-            else (_("Not graded"), "")
-        )
+        text, tone = release_badge(student)
         self._state.setText(text)
         restyle(self._state, tone=tone)
-        self._submission_label.setText(self._submission_text(student))
+        self._submission_label.setText(describe_work(student, self._zone))
         self._merge_scores(student.saved_grade.scores if student.saved_grade else ())
         self._show_request()
         self.versions.show_grade(student, self.value())
         self._unreadable.set_message(student.decryption_error, "danger")
-        self._other_grader_banner.set_message(_other_grader_notice(student, self._zone), "accent")
+        self._other_grader_banner.set_message(other_grader_notice(student, self._zone), "accent")
         self._history.setVisible(student.saved_grade is not None)
         self.resubmit_button.setVisible(
             self._can_return and student.current_version is not None and not student.exempt
@@ -308,33 +315,6 @@ class GradingForm(QWidget):
             else _("Return for resubmission ..."),
         )
         self._update_save_status()
-
-    def _submission_text(self, student: GradingRow) -> str:
-        version = student.counted_version or student.current_version
-        extended = student.reason is DeadlineSource.EXTENSION
-        if student.exempt and version is None:
-            return _("Exempt: not included in totals.")
-        if version is None and student.held is not None:
-            return _("Work arrived after closing")
-        if student.current_version is None and student.versions:
-            return _("The student unsubmitted this assignment.")
-        if version is None:
-            return _("Not submitted. Extension granted.") if extended else _("Not submitted.")
-        text = _("Version {number}, {when}.").format(
-            number=version.number, when=format_datetime(version.timestamp, self._zone, now_ms())
-        )
-        if version.is_late:
-            lateness = describe_lateness(version, self._zone, now_ms())
-            text = _("Version {number}, {lateness}").format(number=version.number, lateness=lateness)
-        if version.committed and version.rests_on_gateway:
-            note = _("Sent from home. Only the gateway confirms this time; it synced {when}.")
-            text = f"{text} {note.format(when=format_datetime(version.committed, self._zone, now_ms()))}"
-        if version.is_collected and not version.attempt:
-            text = f"{text} {format_collected(version.queued_at, self._zone, now_ms())}"
-        if student.missing_files and version.is_current:
-            missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
-            text = f"{text} {missing}"
-        return _("{text} Extension granted.").format(text=text) if extended else text
 
     def show_note(self, note: str) -> None:
         """Show the student's submission comment."""
@@ -408,7 +388,6 @@ class GradingForm(QWidget):
 
     def show_conflict(self, conflict: GradeConflict | None) -> None:
         """Offer a choice between two conflicting grades, or hide it if `conflict` is None."""
-        self._conflict_buttons.setVisible(conflict is not None)
         if conflict is None:
             self._conflict_banner.set_message("")
             return
@@ -484,10 +463,7 @@ class GradingForm(QWidget):
         return field is self.feedback and self.feedback.document().isUndoAvailable()
 
 
-def _other_grader_notice(student: GradingRow, zone: str) -> str:
-    """Return a notice if another grader has recently saved a draft for this student."""
-    now, draft = now_ms(), student.other_grader_row
-    if draft is None or now - draft.timestamp > RECENT_EDIT_MS or student.released is not None:
-        return ""
-    text = _("Last edited by {name} ({when}).")
-    return text.format(name=draft.author_name, when=format_datetime(draft.timestamp, zone, now))
+def _caption(text: str, field: QWidget) -> QLabel:
+    caption = label(text, "strong")
+    caption.setBuddy(field)
+    return caption

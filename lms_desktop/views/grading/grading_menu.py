@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+from PySide6.QtGui import QAction
+
 from lms_desktop.client.grading import grade_csv
 from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.i18n import _
@@ -32,6 +34,7 @@ class GradingMenu:
             _("&More"),
             (
                 ("assignment", "assignment", _("&View assignment"), self.view_assignment),
+                ("live", "people", _("&Live class view"), self.open_live_view),
                 ("download", "download", _("&Download all submissions ..."), self.download),
                 ("return", "upload", _("&Return annotated files ..."), self.return_files),
                 ("save_csv", "table", _("&Export grades ..."), self.export_csv),
@@ -39,6 +42,13 @@ class GradingMenu:
                 ("bank", "quote", _("&Comment bank ..."), open_comment_bank),
             ),
         )
+        self.live_action = self.button.findChild(QAction, "grading.more.live")
+
+    def open_live_view(self) -> None:
+        """Show who is working on the assignment now."""
+        if self.grading_list is not None:
+            row = self.grading_list.row
+            self._page.context.navigate(Route("live", row.assignment, row.content.title))
 
     def view_assignment(self) -> None:
         """Show the instructions, attachments and rubric as students see them."""

@@ -118,40 +118,21 @@ class GradingPage(Page):
         self.list.row_selected.connect(self._on_select)
         self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
         self._failed_version: SubmissionRow | None = None  # The row as it was when opening failed.
-        viewer = self._build_viewer()
         self.form = GradingForm(context.zone, self.session.person.number)
+        viewer = self._build_viewer()
         self.list.row_activated.connect(lambda _row: self._focus_score())
         self._connect_form()
         panes = (self.list, viewer, self.form)
         for pane, min_width in zip(panes, (130, 400, 250), strict=True):
             pane.setMinimumWidth(min_width)
         name = _("Students, submission and grade")
-        splitter = make_splitter("grading.split", name, *panes, sizes=[176, 836, 310], gap=10)
+        splitter = make_splitter("grading.split", name, *panes, sizes=[176, 786, 360], gap=10)
         splitter.setStretchFactor(1, 1)
         self._claims = Banner("", "accent")
-        self._duplicates_banner = DuplicateFilesBanner(context)
         content = QWidget()
         heading = vbox(self._title, self._subtitle, gap=2)
-        self._live_button = button(
-            _("Live class view"),
-            "grading.live",
-            icon_name="people",
-            on_click=lambda: context.navigate(Route("live", route.key, route.title)),
-        )
-        header = hbox(
-            heading, self._live_button, self.menu.button, self._next_button, self._release_button, stretch=0
-        )
-        content.setLayout(
-            vbox(
-                header,
-                self._claims,
-                self._duplicates_banner,
-                splitter,
-                gap=12,
-                margins=(12, 10, 12, 10),
-                stretch=3,
-            )
-        )
+        header = hbox(heading, self.menu.button, self._next_button, self._release_button, stretch=0)
+        content.setLayout(vbox(header, self._claims, splitter, gap=12, margins=(12, 10, 12, 10), stretch=2))
         self.set_content(content)
         for key, action in {
             "J": lambda: self.move_selection(1),
@@ -195,8 +176,13 @@ class GradingPage(Page):
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
         self._held = HeldWorkBanner(self, self._show_version)
-        self._viewer = vbox(self._held, self._files_pane)
-        return wrap_layout(self._viewer)
+        self._duplicates_banner = DuplicateFilesBanner(self.context)
+        self.form.details.body.insertWidget(0, self._duplicates_banner)
+        self.form.details.body.insertWidget(0, self._held)
+        self._duplicates_banner.lower()  # `tab_order` follows the order of children
+        self._held.lower()
+        self._viewer = vbox(self._files_pane)
+        return wrap_layout(vbox(wrap_layout(self._viewer), self.form.details, gap=6, stretch=0))
 
     def _score_quiz(self) -> None:
         if self.quiz is None:
@@ -252,7 +238,7 @@ class GradingPage(Page):
         saves_before = self.autosaver.completed_saves
         grading_list = await loading
         self.menu.grading_list, self.course_id = grading_list, grading_list.row.course
-        self._live_button.setVisible(grading_list.row.quiz is None)
+        self.menu.live_action.setVisible(grading_list.row.quiz is None)
         if grading_list.row.quiz is not None:
             self._score_quiz()
         grading_list = await self._rubric_actions.prepare(grading_list)

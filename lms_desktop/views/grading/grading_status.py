@@ -9,9 +9,16 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.autosave import grade_content
 
+Badge = tuple[str, str]
+"""A label and its colour tone."""
 
-def grading_badge(student: GradingRow) -> tuple[str, str]:
-    """Return the label and colour tone for a student's grading status."""
+
+def grading_badge(student: GradingRow) -> Badge:
+    """Return what a student's work is waiting for, or else the state of their grade or submission."""
+    return _waiting_badge(student) or _grade_badge(student) or _submission_badge(student)
+
+
+def _waiting_badge(student: GradingRow) -> Badge | None:
     if student.has_regrade_request:
         return _("Regrade request"), "accent"
     if student.held is not None:
@@ -24,17 +31,24 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
         return _("Returned"), "warning"
     if student.latest_grade is not None and awaits_marks(student.latest_grade) and not student.exempt:
         return _("To grade"), "accent"
-    points = format_grade(student.latest_grade.points, student.grading) if student.latest_grade else ""
+    return None
+
+
+def _grade_badge(student: GradingRow) -> Badge | None:
+    grade = student.latest_grade
+    points = format_grade(grade.points, student.grading) if grade else ""
     if student.released is not None:
-        return (
-            (_("{points}, changed").format(points=points), "warning")
-            if student.has_unreleased_changes or student.has_autosave
-            else (points, "success")
-        )
-    if (grade := student.latest_grade) and grade.points is None and any(s.selection for s in grade.scores):
+        if student.has_unreleased_changes or student.has_autosave:
+            return _("{points}, changed").format(points=points), "warning"
+        return points, "success"
+    if grade is None:
+        return None
+    if grade.points is None and any(score.selection for score in grade.scores):
         return _("Partly graded"), "accent"
-    if student.latest_grade is not None and not student.latest_grade.is_blank:
-        return _("Draft: {points}").format(points=points), "warning"
+    return None if grade.is_blank else (_("Draft: {points}").format(points=points), "warning")
+
+
+def _submission_badge(student: GradingRow) -> Badge:
     if student.exempt:
         return _("Exempt") if student.is_assigned else _("Not assigned"), ""
     if student.current_version is None:
@@ -44,6 +58,15 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
     if student.is_late:
         return _("Late"), "accent"
     return (_("Files missing") if student.missing_files else _("To grade")), "accent"
+
+
+def release_badge(student: GradingRow) -> Badge:
+    """Return whether the student can see their grade."""
+    if student.released is None:
+        return (_("Draft"), "warning") if student.latest_grade else (_("Not graded"), "")
+    if student.has_unreleased_changes:
+        return _("Changed since release"), "warning"
+    return _("Released") if student.seen_at is None else _("Released, viewed"), "success"
 
 
 def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bool:

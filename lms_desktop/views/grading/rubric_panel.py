@@ -24,6 +24,7 @@ from lms_desktop.i18n import _
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.widgets.common import (
     Banner,
+    ElidedLabel,
     RowButton,
     clear_layout,
     hbox,
@@ -89,9 +90,10 @@ class _CriterionSection(QWidget):
         self._points.textEdited.connect(self._on_points)
         set_visible(self._points, criterion.kind is CriterionKind.POINTS)
         self.body = wrap_layout(vbox(*self._buttons.values(), self._points, self._comment, gap=2))
-        self._applied = label("", "small", wrap=True)
-        self._applied.setIndent(10)
-        self.setLayout(vbox(self.heading, self._notice, self._applied, self.body, gap=2))
+        self._applied = ElidedLabel("", "small")
+        self.setLayout(
+            vbox(self.heading, self._notice, hbox(self._applied, margins=(10, 0, 0, 0)), self.body, gap=2)
+        )
 
     def set_open(self, is_open: bool) -> None:
         """Show all items, or only name the applied ones."""
@@ -138,7 +140,7 @@ class _CriterionSection(QWidget):
             item_button.setChecked(
                 criterion.items[number - 1] in chosen if number else selection == RubricSelection()
             )
-        self._applied.setText(", ".join(replace_tex(item.text) for item in chosen))
+        self._applied.set_full_text(", ".join(replace_tex(item.text) for item in chosen))
         self.set_open(not self.body.isHidden())
         self._comment.setText(selection.comment if selection else "")
         self._comment.setVisible(bool(self._comment.text()))

@@ -11,6 +11,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.widgets.common import Banner, button, relabel, vbox
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 
 class VersionPicker(QWidget):
@@ -32,11 +33,13 @@ class VersionPicker(QWidget):
         self._is_quiz = False
         self._can_decline = False
         self._list = DropDown("grading.version", _("Version"))
+        self._list.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToContents)
         self._list.activated.connect(self._on_activated)
         self._notice = Banner("", "warning")
         self._count = button("", "grading.count", on_click=lambda: self.chosen.emit(self._offered))
         self._keep = button("", "grading.keep", on_click=lambda: self.chosen.emit(self._kept))
-        self.setLayout(vbox(self._list, self._notice, self._count, self._keep, gap=6))
+        choices = FlowLayout(self._list, self._count, self._keep, align_left=True)
+        self.setLayout(vbox(self._notice, choices, gap=6))
         self.hide()
 
     def configure(self, *, is_quiz: bool, can_decline: bool) -> None:

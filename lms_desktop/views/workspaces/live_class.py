@@ -6,6 +6,7 @@ from PySide6.QtCore import QTimer
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.programming.suites import has_suite
 from lms_desktop.client.workspaces.presence import StudentActivity, load_activity, lower_hand
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.outcomes import Changes
@@ -14,8 +15,11 @@ from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, vbox, wrap_layout
+from lms_desktop.views.widgets.layouts import FlowLayout, keep_place
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.workspaces.collect_dialog import CollectDialog
+
+TESTS_COLUMN = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,19 +112,21 @@ class LiveClassPage(Page):
         )
         grade = button(_("&Grade"), "live.grade", icon_name="grading", on_click=lambda: self._grade(None))
         hint = _(
-            "Students are here once they open this assignment. Test results are self-reported. "
+            "Students are here once they open this assignment. "
             "Press F9 to hide names and grades for the projector."
         )
+        self._tests_hint = label(_("Test results are self-reported."), "small", wrap=True)
+        keep_place(self._clear)
+        actions = FlowLayout(self._clear, self._lower, grade, self._collect)
         self.set_content(
             wrap_layout(
                 vbox(
-                    hbox(vbox(self._title, self._summary, gap=2), grade, self._collect, stretch=0),
-                    hbox(self._lower, None, self._clear),
+                    hbox(vbox(self._title, self._summary, gap=2), actions, stretch=0),
                     self.table,
-                    label(hint, "small", wrap=True),
+                    vbox(label(hint, "small", wrap=True), self._tests_hint, gap=0),
                     gap=12,
                     margins=(24, 16, 24, 16),
-                    stretch=2,
+                    stretch=1,
                 )
             )
         )
@@ -134,6 +140,9 @@ class LiveClassPage(Page):
         )
         self.course_id = self._grading_list.row.course
         self._title.setText(self._grading_list.row.content.title)
+        has_tests = await has_suite(self.session, course=self.course_id, assignment=self._assignment)
+        self.table.setColumnHidden(TESTS_COLUMN, not has_tests)
+        self._tests_hint.setVisible(has_tests)
         await self._poll()
 
     def set_projecting(self, is_projecting: bool) -> None:

@@ -295,11 +295,11 @@ def test_resubmission_after_grading_needs_regrading(
     page.list.setFocus()
     grader.press_keys("Z")
     grader.wait_until(lambda: page._row.student == replaced.student)
-    assert "The grade is for version 1. Version 2 does not count." in grader.visible_text(form)
+    assert "The grade is for version 1. Version 2 does not count." in grader.visible_text(form.details)
     grader.press("grading.count", settle=False)  # the same points, without typing them again
     grader.wait_until(lambda: not page._next_button.isEnabled())
     assert not any(row.is_outdated for row in committed_rows(grader, scenario))
-    grader.wait_until(lambda: "does not count" not in grader.visible_text(form))
+    grader.wait_until(lambda: "does not count" not in grader.visible_text(form.details))
     grader.settle()
     assert grader.find("grading.version").currentText() == "Version 2 · counts"
     page.undo()
@@ -426,7 +426,7 @@ def test_grade_typed_during_resubmission_applies_to_viewed_version(
     wait_for_commit(grader, scenario, lambda students: 900 in points(students))
     assert [item.student for item in committed_rows(grader, scenario) if item.is_outdated] == [row.student]
     grader.wait_for_text(f"{row.name} has resubmitted. The grade stays")
-    assert "The grade is for version 1. Version 2 does not count." in grader.visible_text(form)
+    assert "The grade is for version 1. Version 2 does not count." in grader.visible_text(form.details)
     grader.settle()
 
 
@@ -539,7 +539,8 @@ def test_enter_in_grading_list_or_gradebook_opens_student(grader: Actor) -> None
         grader.settle()
         table = (grader.page.submission_list if route.name == "coursework" else grader.page).table
         table.setFocus()
-        table.selectRow([line.student for line in table.rows.rows].index(last))
+        row = [line.student for line in table.rows.rows].index(last)
+        table.setCurrentIndex(table.rows.index(row, table.rows.columnCount() - 1))
         grader.press_keys("Return")
         grader.wait_until(lambda: grader.page.objectName() == "page.grading" and grader.page._row)
         assert grader.page._row.student == last

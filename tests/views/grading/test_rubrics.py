@@ -5,7 +5,9 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from PySide6.QtCore import QPoint
 
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.rubric_scores import load_rubric
@@ -16,6 +18,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
+from tests.client import pdfs
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor
@@ -28,6 +31,7 @@ from tests.views.grading.test_grading_page import (
     points,
     scenario,
     school,
+    select_student,
     wait_for_commit,
 )
 
@@ -54,6 +58,42 @@ def release(actor: Actor) -> None:
     actor.press("grading.release")
     actor.press("release.ok")
     actor.wait_until_closed("release")
+
+
+def test_form_stays_in_place_with_four_lines_of_feedback_beside_a_long_rubric(
+    grader: Actor, scenario: GradingScenario, tmp_path: Path
+) -> None:
+    room = scenario.classroom
+    sentence = "The argument is clear, and every claim is supported by at least one primary source."
+    criteria = tuple(
+        Criterion(
+            number,
+            f"Criterion {number}",
+            CriterionKind.LEVELS,
+            600,
+            tuple(RubricItem(10 * number + level, sentence, 200 * level) for level in (3, 2, 1)),
+        )
+        for number in (1, 2, 3)
+    )
+    rubric = Rubric(criteria)
+    grader.run(
+        rubrics.save_rubric(room.instructor, course=room.course, assignment=room.assignment, rubric=rubric)
+    )
+    grader.window.resize(1366, 768)
+    grader.settle()
+    press(grader, "1 2 3 J")
+    wait_for_commit(grader, scenario, lambda rows: points(rows)[0] == 1200)
+    grader.run(submit_file(room.students[0], room.assignment, pdfs.unique(tmp_path, "second.pdf", 9)))
+    form = grader.page.form
+    places = set()
+    for row in grader.page.list.rows.rows[::-1]:
+        select_student(grader, row)
+        controls = (form.points, form.feedback, form.attach_button)
+        places.add(tuple(control.mapTo(grader.window, QPoint()).y() for control in controls))
+        viewport = form.feedback.viewport()
+        assert viewport.visibleRegion().boundingRect().height() >= 4 * form.fontMetrics().lineSpacing()
+    assert "does not count" in grader.visible_text()
+    assert len(places) == 1
 
 
 def test_new_rubric_is_validated_autosaved_and_exported(grader: Actor, tmp_path: Path) -> None:

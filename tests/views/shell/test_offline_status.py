@@ -65,4 +65,4 @@ def test_grader_sees_when_a_time_rests_on_the_gateway(open_app: Callable[..., Ac
     for delay, is_noted in ((1, False), (8 * HOUR, True)):
         versions = tuple(replace(version, committed=version.timestamp + delay) for version in row.versions)
         form.show_row(replace(row, versions=versions))
-        assert ("Only the gateway confirms" in visible_text(form)) is is_noted
+        assert ("Only the gateway confirms" in visible_text(form.details)) is is_noted

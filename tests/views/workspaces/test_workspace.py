@@ -216,7 +216,8 @@ def test_staff_follow_the_class_and_collect_with_names_hidden(open_app: OpenApp,
     zofia.wait_for_text("last saved")
     omar = open_app("B").sign_in("omar")
     navigate(omar, "grading", assignment)
-    omar.press("grading.live")
+    omar.choose_menu_item("grading.more", "grading.more.live")
+    omar.settle()
     omar.wait_for_text("1 started  ·  0 submitted  ·  1 waiting for help")
     model = omar.page.table.rows
 

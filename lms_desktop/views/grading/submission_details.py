@@ -1,0 +1,83 @@
+"""What differs from student to student on the grading page: versions, comments, requests and warnings."""
+
+from __future__ import annotations
+
+from PySide6.QtCore import QEvent, QObject, QSize
+from PySide6.QtWidgets import QSizePolicy
+
+from lms_desktop.client.courses.file_requirements import format_requirements
+from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.submissions.labels import describe_lateness
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.widgets.common import LayoutItem, ScrollPage
+
+MAX_HEIGHT = 260  # pixels
+RECENT_EDIT_MS = 10 * 60 * 1000
+
+
+class SubmissionDetails(ScrollPage):
+    """A strip below the submission. It grows upwards, so that the toolbar and the form stay in place."""
+
+    def __init__(self, *items: LayoutItem) -> None:
+        super().__init__(*items, gap=6, padding=0)
+        self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Fixed)
+
+    def sizeHint(self) -> QSize:
+        height = self.widget().heightForWidth(self.width())
+        return QSize(self.widget().minimumSizeHint().width(), min(height, MAX_HEIGHT))
+
+    def minimumSizeHint(self) -> QSize:
+        return QSize(super().minimumSizeHint().width(), self.sizeHint().height())
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Follow the height of the content."""
+        if event.type() in (QEvent.Type.LayoutRequest, QEvent.Type.Resize):
+            self.updateGeometry()
+        return super().eventFilter(watched, event)
+
+
+def describe_work(student: GradingRow, zone: str) -> str:
+    """Say which version is graded and when it arrived, or why there is none."""
+    version = student.counted_version or student.current_version
+    is_extended = student.reason is DeadlineSource.EXTENSION
+    if student.exempt and version is None:
+        return _("Exempt: not included in totals.")
+    if version is None and student.held is not None:
+        return _("Work arrived after closing")
+    if student.current_version is None and student.versions:
+        return _("The student unsubmitted this assignment.")
+    if version is None:
+        return _("Not submitted. Extension granted.") if is_extended else _("Not submitted.")
+    text = _describe_version(version, zone)
+    if student.missing_files and version.is_current:
+        missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
+        text = f"{text} {missing}"
+    return _("{text} Extension granted.").format(text=text) if is_extended else text
+
+
+def _describe_version(version: SubmissionRow, zone: str) -> str:
+    now = now_ms()
+    when = format_datetime(version.timestamp, zone, now)
+    text = _("Version {number}, {when}.").format(number=version.number, when=when)
+    if version.is_late:
+        lateness = describe_lateness(version, zone, now)
+        text = _("Version {number}, {lateness}").format(number=version.number, lateness=lateness)
+    if version.committed and version.rests_on_gateway:
+        note = _("Sent from home. Only the gateway confirms this time; it synced {when}.")
+        text = f"{text} {note.format(when=format_datetime(version.committed, zone, now))}"
+    if version.is_collected and not version.attempt:
+        text = f"{text} {format_collected(version.queued_at, zone, now)}"
+    return text
+
+
+def other_grader_notice(student: GradingRow, zone: str) -> str:
+    """Return a notice if another grader has recently saved a draft for this student."""
+    now = now_ms()
+    draft = student.other_grader_row
+    if draft is None or now - draft.timestamp > RECENT_EDIT_MS or student.released is not None:
+        return ""
+    text = _("Last edited by {name} ({when}).")
+    return text.format(name=draft.author_name, when=format_datetime(draft.timestamp, zone, now))
