@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 
 SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
+_TO_SUPERSCRIPTS: Final = str.maketrans("0123456789-", "⁰¹²³⁴⁵⁶⁷⁸⁹⁻")
 VULGAR_FRACTION: Final = "[¼-¾⅐-⅞]"
 _LETTERS: Final = "A-Za-zÀ-ÖØ-öø-ω"
 LEADING_NAME: Final = re.compile(
@@ -104,10 +105,17 @@ def last_place(value: Fraction, figures: int) -> Fraction:
 
 
 def format_figures(value: Fraction, figures: int) -> str:
-    """Format with exactly this many significant figures, such as "0.0450" or "1.50e+3"."""
+    """Format with exactly this many significant figures, such as "0.0450", "1480" or "1.50 × 10³".
+
+    A power of ten is used if the number is extreme, or if its last significant zero would look like padding.
+    """
     rounded = _to_decimal(value, figures, ROUND_HALF_UP)
     decimals = figures - 1 - rounded.adjusted()
-    return format(rounded, f".{decimals}f" if 0 <= decimals < figures + 6 else f".{figures - 1}e")
+    mantissa, _e, exponent = format(rounded, f".{figures - 1}e").partition("e")
+    is_plain_whole = -3 <= decimals < 0 and not mantissa.endswith("0")
+    if is_plain_whole or 0 <= decimals < figures + 6:
+        return format(rounded, f".{max(decimals, 0)}f")
+    return f"{mantissa} × 10{str(int(exponent)).translate(_TO_SUPERSCRIPTS)}"
 
 
 def format_number(value: Fraction, digits: int = 40) -> str:

@@ -123,6 +123,22 @@ def test_significant_figures_are_rounded_and_counted(key: str, right: str, half:
     check(body, body.solution()[0])
 
 
+@pytest.mark.parametrize(
+    ("key", "shown"),
+    [
+        ("1483", "1480"),
+        ("1500", "1.50 × 10³"),
+        ("0.045", "0.0450"),
+        ("6.022e23", "6.02 × 10²³"),
+        ("-1.6e-19", "-1.60 × 10⁻¹⁹"),
+    ],
+)
+def test_correct_answer_is_written_as_at_school_and_earns_full_credit(key: str, shown: str) -> None:
+    body = number(key, significant_figures=3)
+    assert body.solution() == (shown,)
+    check(body, shown)
+
+
 def test_significant_figures_combine_with_a_tolerance_and_units() -> None:
     units = (NumericUnit("m"), NumericUnit("in", "39.37"))
     check(number("1.234", significant_figures=2, units=units), "1.2 m;49 in", "47 in;1.23 m")

@@ -126,6 +126,27 @@ class PracticeRound:
         """Whether the tutor may have further review questions."""
         return self._review_offset is not None
 
+    def count_results(self) -> tuple[int, int]:
+        """Return how many questions are correct and how many will come back, including a checked one."""
+        correct = set(self.correct)
+        missed = self.missed.intersection(self.queue)
+        is_correct = self._current_result()
+        if is_correct:
+            correct.add(self.queue[0])
+            missed.discard(self.queue[0])
+        elif is_correct is not None:
+            missed.add(self.queue[0])
+        return len(correct), len(missed)
+
+    def _current_result(self) -> bool | None:
+        """Return whether the current question counts as correct, or None if that is undecided."""
+        if self.walkthrough is not None:
+            return False
+        if not self.is_checked or not isinstance(question := self.queue[0], QuizQuestion):
+            return None
+        scored = question.score(self.response or Response(question.prompt.item))
+        return None if scored.is_manual else scored.result.review.credit == FULL_CREDIT
+
     async def load(self) -> None:
         """Fetch more questions if no new one is left in the queue.
 

@@ -79,6 +79,17 @@ def first_tries(mia: Actor, quiz: QuizRow) -> list[bool]:
     return [result.is_correct for result in results if result.skill == GUIDED.skills[0]]
 
 
+def test_counter_changes_as_soon_as_an_answer_is_checked(omar: Actor, mia: Actor) -> None:
+    practise(mia, publish(omar, GUIDED))
+    answer(mia, "7")
+    assert "Correct: 1  ·  To try again: 0" in mia.visible_text()
+    mia.press("practice.next")
+    assert "Correct: 1  ·  To try again: 0" in mia.visible_text()
+    mia.press("practice.again")
+    answer(mia, "10")
+    assert "Correct: 0  ·  To try again: 1" in mia.visible_text()
+
+
 def test_hints_follow_a_wrong_answer_one_at_a_time(omar: Actor, mia: Actor) -> None:
     practise(mia, publish(omar, GUIDED))
     assert "Ada Author, CC BY 4.0" in shown(mia)

@@ -5,10 +5,12 @@ import itertools
 from collections.abc import Callable
 
 import pytest
+from msgspec.structs import replace
+from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QComboBox, QPushButton
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.quizzes import proctoring
@@ -108,6 +110,23 @@ def test_exam_mode_applies_in_every_window_and_keeps_safety_help(
     mia.run(proctoring.end_sitting(staff, quiz, [mia.window.session.person.number]))
     other.wait_for_text("Quiz submitted")
     other.wait_for_text("Your instructor ended this quiz")
+
+
+def test_instructions_and_buttons_stay_in_place_from_question_to_question(mia: Actor) -> None:
+    staff, quiz = begin(mia)
+    row = mia.run(get_assignment(staff, quiz.assignment))
+    content = replace(row.content, text="| Constant | Value |\n|---|---|\n| R | 8.314 J/(mol K) |")
+    mia.run(edit_assignment(staff, assignment=quiz.assignment, replaces=row.revision, content=content))
+    mia.wait_for_text("8.314")
+
+    def places() -> list[QPoint]:
+        return [mia.find(name).mapToGlobal(QPoint()) for name in ("attempt.previous", "attempt.next")]
+
+    before = places()
+    mia.press("attempt.next")
+    mia.press("attempt.to_instructions")
+    assert places() == before
+    assert not mia.find("attempt.instructions").visibleRegion().isEmpty()
 
 
 def test_last_keystrokes_survive_locking(mia: Actor) -> None:

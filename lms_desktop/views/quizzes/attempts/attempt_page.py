@@ -6,11 +6,12 @@ import asyncio
 from functools import partial
 from pathlib import Path
 
-from PySide6.QtCore import QTimer
+from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QAccessible, QResizeEvent, QShowEvent
-from PySide6.QtWidgets import QApplication, QStackedWidget
+from PySide6.QtWidgets import QApplication, QStackedWidget, QWidget
 
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.quizzes.attempt import AttemptState, QuizAttempt, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.submitting import read_response_file, upload_response_file
@@ -29,6 +30,7 @@ from lms_desktop.views.quizzes.attempts.attempt_status import (
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.safety import SafetyCard, TellInstructorDialog
+from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
     Banner,
@@ -55,14 +57,15 @@ DISPLAY_INTERVAL_MS = 250
 AWAY_AFTER_CHECKS = 3
 """Opening a dialog or going full screen also deactivates the window for a moment."""
 LOW_TIME_MS = 5 * MINUTE
-OVERVIEW_WIDTH = 290
+OVERVIEW_WIDTH = 304
 NARROW_WIDTH = 860
+MIN_QUESTION_HEIGHT = 220
 
 
 class AttemptPage(Page):
     """Continues the open attempt at quiz `route.key`, or starts attempt number `route.item`."""
 
-    reload_on = Changes.QUIZZES | Changes.SUBMISSIONS
+    reload_on = Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.SUBMISSIONS
     shortcut_help = (
         ("Ctrl+PgDown", N_("Next question")),
         ("Ctrl+PgUp", N_("Previous question")),
@@ -73,13 +76,16 @@ class AttemptPage(Page):
         super().__init__(context)
         self.assignment_id, self._route = route.key, route
         self.view: AttemptView | None = None
+        self.instructions = ""
         self._body = vbox()
         self.set_content(wrap_layout(self._body))
 
     async def load(self) -> None:
         """Open the attempt, or pick up the staff's changes to it."""
+        self.instructions = (await get_assignment(self.session, self._route.key)).content.text
         if self.view is not None:
             await self.view.attempt.refresh()
+            self.view.show_instructions()
             self.view.update_status()
             return
         await self.session.wait_for_keys()
@@ -129,6 +135,7 @@ class AttemptView(QStackedWidget):
         self._shown: object = None
         self._files = FileActions(self, page.context, page.tasks)
         self._build()
+        self.show_instructions()
         shortcut(self, "Ctrl+PgDown", self._next.click)
         shortcut(self, "Ctrl+PgUp", self._previous.click)
         shortcut(self, "Ctrl+M", self._flag.click)
@@ -166,6 +173,14 @@ class AttemptView(QStackedWidget):
         self._submit = button(_("&Submit quiz ..."), "attempt.submit", on_click=self._confirm_submit)
         self._overview = QuestionOverview(attempt, self.show_question)
         self._overview.body.addWidget(self._submit)
+        self._to_instructions = button(
+            _("&Instructions"),
+            "attempt.to_instructions",
+            kind="link",
+            icon_name="info",
+            on_click=self._go_to_instructions,
+        )
+        self._overview.body.addWidget(self._to_instructions, alignment=Qt.AlignmentFlag.AlignLeft)
         if attempt.quiz.settings.exam_mode:
             note = _("Exam mode is on. Your instructor can see when you leave this window.")
             self._overview.body.addWidget(label(note, "small", wrap=True))
@@ -176,22 +191,47 @@ class AttemptView(QStackedWidget):
             _("Unsafe or in crisis? Get help"), "attempt.help", kind="link", on_click=self._toggle_safety
         )
         self._overview.body.addLayout(hbox(help_button, None))
-        question = Card(
-            hbox(self._heading, self._points, None, self._flag, gap=12),
-            self._withdrawn,
-            wrap_layout(self._item_box),  # keeps questions added later before the buttons in the tab order
-            hbox(self._previous, None, self._check, self._next),
-            gap=16,
-            padding=20,
-        )
-        self._columns = hbox(vbox(question, None), vbox(self._overview, None), gap=16, stretch=0)
-        self._scroll = ScrollPage(self._notice, self._safety, self._columns, None, padding=16)
         title = ElidedLabel(attempt.quiz.title, "title")
-        header = hbox(title, self._save_status, self._countdown, gap=16, margins=(16, 4, 16, 0), stretch=0)
-        self.addWidget(wrap_layout(vbox(header, self._scroll, gap=0, stretch=1)))
+        header = hbox(title, self._save_status, self._countdown, gap=16, stretch=0)
+        self._side = ScrollPage(self._overview, None, padding=0)
+        self._side.setMinimumWidth(OVERVIEW_WIDTH)
+        self._columns = hbox(self._build_question_column(), self._side, gap=16)
+        self._columns.setStretch(0, 2)
+        self._columns.setStretch(1, 1)
+        self.addWidget(wrap_layout(vbox(header, self._columns, gap=12, margins=(16, 4, 16, 12), stretch=1)))
         self._done_button = button(_("View &receipt"), "attempt.done", kind="primary", on_click=self._leave)
         self._done = EmptyState("check-circle", _("Quiz submitted"), " ", self._done_button)
         self.addWidget(self._done)
+
+    def _build_question_column(self) -> QWidget:
+        """Return the question and the instructions, which scroll above buttons that stay in place."""
+        question = Card(
+            hbox(self._heading, self._points, None, self._flag, gap=12),
+            self._withdrawn,
+            wrap_layout(self._item_box),
+            gap=16,
+            padding=20,
+        )
+        course = self.attempt.quiz.course
+        self._instructions = ContentLabel(self._context, course, "attempt.instructions", _("Instructions"))
+        self._instructions_card = Card(label(_("Instructions"), "section"), self._instructions, padding=20)
+        self._scroll = ScrollPage(
+            self._notice, self._safety, question, self._instructions_card, None, padding=0
+        )
+        self._scroll.setMinimumHeight(MIN_QUESTION_HEIGHT)
+        buttons = hbox(self._previous, None, self._check, self._next)
+        return wrap_layout(vbox(self._scroll, buttons, gap=12, stretch=0))
+
+    def show_instructions(self) -> None:
+        """Show the page's instructions below the question, if there are any."""
+        text = self._page.instructions
+        self._instructions.set_text(text)
+        self._instructions_card.setVisible(bool(text))
+        self._to_instructions.setVisible(bool(text))
+
+    def _go_to_instructions(self) -> None:
+        self._instructions.setFocus()
+        self._scroll.verticalScrollBar().setValue(self._instructions_card.y())
 
     def stop(self) -> None:
         """Stop the timer and the autosave."""
@@ -210,12 +250,12 @@ class AttemptView(QStackedWidget):
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
-        is_narrow, directions = self.width() < NARROW_WIDTH, self._columns.Direction
+        is_narrow = self.width() < NARROW_WIDTH
+        directions = self._columns.Direction
         self._columns.setDirection(directions.TopToBottom if is_narrow else directions.LeftToRight)
-        self._overview.setMinimumWidth(OVERVIEW_WIDTH)
-        self._overview.setMaximumWidth(NARROW_WIDTH if is_narrow else OVERVIEW_WIDTH)
-        self._scroll.body.activate()
-        self._scroll.updateGeometry()  # Qt has cached the minimum width of the other direction
+        self._side.setMaximumWidth(NARROW_WIDTH if is_narrow else OVERVIEW_WIDTH)
+        self.widget(0).layout().activate()
+        self.updateGeometry()  # Qt has cached the minimum width of the other direction
 
     @property
     def _prompt(self) -> ItemPrompt:

@@ -122,11 +122,8 @@ class PracticePage(Page):
         practice = self.round
         self._problems.set_message("\n".join(practice.problems), "warning")
         progress = _("Correct: {correct}  ·  To try again: {missed}  ·  Not graded")
-        self._progress.setText(
-            progress.format(
-                correct=len(practice.correct), missed=len(practice.missed.intersection(practice.queue))
-            )
-        )
+        correct, missed = practice.count_results()
+        self._progress.setText(progress.format(correct=correct, missed=missed))
         clear_layout(self._card.body)
         if not practice.queue:
             buttons = self._show_end()
