@@ -1,7 +1,7 @@
 """Load the dashboard data for students, instructors and administrators."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
@@ -13,6 +13,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.materials import MaterialRow, list_materials, list_unread_materials
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.discussions.discussions import ReplyRow, list_unread_replies
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.people.people import list_people
@@ -25,15 +26,24 @@ from lms_desktop.school.submissions.submission_status import (
     list_missing_submissions,
     list_outstanding_assignments,
     list_student_progress,
+    list_student_statuses,
 )
 
 MAX_UNANSWERED = 20
 MAX_UNREAD_MATERIALS = 5
+MAX_PRACTICE_QUIZZES = 3
+
+CourseColours = Mapping[int, int | None]
+"""`Course.colour` by course ID."""
 
 
 @dataclass(frozen=True, slots=True)
 class StudentOverview:
-    """The data on a student's dashboard."""
+    """The data on a student's dashboard.
+
+    Attributes:
+        practice: The newest open practice quizzes that the student has not attempted.
+    """
 
     due: Sequence[SubmissionStatusRow]
     feedback: Sequence[SubmissionStatusRow]
@@ -42,6 +52,8 @@ class StudentOverview:
     progress: Sequence[ProgressRow]
     announcements: Sequence[AnnouncementRow]
     pending_rewraps: Sequence[PendingRewrapRow]
+    practice: Sequence[SubmissionStatusRow] = ()
+    colours: CourseColours = field(default_factory=dict)
 
     @property
     def unread(self) -> int:
@@ -55,6 +67,7 @@ class InstructorOverview:
 
     Attributes:
         unanswered: The oldest unanswered questions, out of `unanswered_count` in total.
+        missing: Overdue work, with a row for each student.
         unread_materials: Recent materials that some students have not read.
     """
 
@@ -64,6 +77,7 @@ class InstructorOverview:
     missing: Sequence[SubmissionStatusRow]
     unread_materials: Sequence[tuple[CourseRow, MaterialRow]]
     announcements: Sequence[AnnouncementRow]
+    colours: CourseColours = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,13 +111,17 @@ async def load_student_overview(session: Session) -> StudentOverview:
         await session.query(list_student_progress, user_id, accommodations),
         announcements,
         rewraps,
+        _choose_practice(await session.query(list_student_statuses, user_id, accommodations), now),
+        _colours(await session.query(list_courses, user_id)),
     )
 
 
 async def load_instructor_overview(session: Session) -> InstructorOverview:
     """Load the instructor's grading queue, unanswered questions and missing submissions."""
     user_id, now = session.person.number, await session.now_ms()
-    materials, announcements = await _list_unread_materials(session), await list_recent_announcements(session)
+    courses = await session.query(list_courses, user_id)
+    materials = await _list_unread_materials(session, courses)
+    announcements = await list_recent_announcements(session)
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     return InstructorOverview(
@@ -113,6 +131,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         missing=await session.query(list_missing_submissions, user_id, now, accommodations),
         unread_materials=materials,
         announcements=announcements,
+        colours=_colours(courses),
     )
 
 
@@ -135,12 +154,30 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     )
 
 
-async def _list_unread_materials(session: Session) -> list[tuple[CourseRow, MaterialRow]]:
+def _colours(courses: Sequence[CourseRow]) -> CourseColours:
+    return {row.course: row.content.colour for row in courses}
+
+
+def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[SubmissionStatusRow]:
+    untried = [
+        status
+        for status in statuses
+        if status.is_practice
+        and status.submission is None
+        and status.accepts_submissions(now)
+        and not (status.exempt or has_passed(status.due, now))
+    ]
+    return sorted(untried, key=lambda status: status.assignment, reverse=True)[:MAX_PRACTICE_QUIZZES]
+
+
+async def _list_unread_materials(
+    session: Session, courses: Sequence[CourseRow]
+) -> list[tuple[CourseRow, MaterialRow]]:
     """Return the newest materials in the user's courses that some students have not read."""
     user_id = session.person.number
     unread = [
         (course, row)
-        for course in await session.query(list_courses, user_id)
+        for course in courses
         if course.is_staff and not course.archived
         for row in await session.query(list_materials, course.course, user_id)
         if not row.archived and row.readers < course.students

@@ -51,6 +51,25 @@ def format_due(ms: int, zone: str, now_ms: int) -> str:
     return _("due {time}").format(time=format_datetime(ms, zone, now_ms))
 
 
+def format_deadline(ms: int, zone: str) -> str:
+    """Format like "Fri 3 Oct 2025, 23:59". The zone is added if this computer's clock reads otherwise."""
+    if ms == NO_DUE_DATE or not _is_local_time(ms, zone):
+        return deadlines.format_time_with_zone(ms, zone)
+    moment = to_local(ms, zone)
+    return _("{day}, {time}").format(day=format_short_date(moment), time=f"{moment:%H:%M}")
+
+
+def _is_local_time(ms: int, zone: str) -> bool:
+    """Return whether this computer shows the same time as `zone`, and shows it only once that night."""
+    moment = to_local(ms, zone)
+    if moment.replace(fold=0).utcoffset() != moment.replace(fold=1).utcoffset():
+        return False
+    try:
+        return moment.astimezone().utcoffset() == moment.utcoffset()
+    except (OSError, OverflowError):  # Windows converts only the years 1970 to 3000.
+        return False
+
+
 def format_period(start_ms: int, end_ms: int, zone: str, now_ms: int) -> str:
     """Format two timestamps like "today, 17:05 – 17:30", naming the second day only if it differs."""
     end = to_local(end_ms, zone)

@@ -122,7 +122,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items, announcements = (
             [
                 *_student_items(overview),
-                *await _assignment_items(session, overview.due),
+                *await _assignment_items(session, [*overview.due, *overview.practice]),
                 *await _submission_conflict_items(session),
             ],
             overview.announcements,

@@ -52,10 +52,11 @@ class CalendarButton(RowButton):
 
     def __init__(self, entry: CalendarEntry, zone: str) -> None:
         due, course, title = to_local(entry.due, zone), entry.course, entry.row.content.title
+        is_practice = entry.row.quiz is not None and entry.row.quiz.practice
         status, tone = "", ""
         if entry.is_done:
             status, tone = _("Done"), "success"
-        elif not course.teaches and has_passed(entry.due, now_ms()):
+        elif not (course.teaches or is_practice) and has_passed(entry.due, now_ms()):
             status, tone = _("Missing"), "danger"
         content = vbox(
             label(title, "strong", wrap=True),

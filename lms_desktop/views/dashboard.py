@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Any
 
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QBoxLayout, QWidget
+from PySide6.QtWidgets import QBoxLayout, QProgressBar, QWidget
 
 from lms_desktop.client import dashboard as api
 from lms_desktop.client.courses.announcements import mark_seen
@@ -32,11 +33,14 @@ from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, has_passed, to_local
 from lms_desktop.school.discussions.discussions import ReplyRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submissions.submission_status import GradingSummaryRow, SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import (
+    GradingSummaryRow,
+    ProgressRow,
+    SubmissionStatusRow,
+)
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.submissions.grades import progress_card
 from lms_desktop.views.submissions.sync_status import pending_rewrap_text
 from lms_desktop.views.tutor.skills import review_cards
 from lms_desktop.views.widgets.common import (
@@ -54,12 +58,17 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.icons import IconLabel, IconTile
 from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard
+from lms_desktop.views.widgets.theme import course_role
 
 MIN_MAIN_WIDTH, MIN_SIDE_WIDTH = 480, 320  # pixels per column of cards
 TWO_COLUMN_MIN_WIDTH = 760
+ICON_SIZE = 30
+TILE_WIDTH = 110
+MAX_QUESTIONS = 6
+SAFE_STORAGE_NODES = 3
 
 
 def _greeting(hour: int) -> str:
@@ -68,8 +77,23 @@ def _greeting(hour: int) -> str:
     return _("Good afternoon, {first}") if hour < 18 else _("Good evening, {first}")
 
 
+def _list_card(
+    name: str,
+    heading: str,
+    items: Sequence[Any],
+    build_row: Callable[[Any], QWidget],
+    count: int | None = None,
+) -> list[QWidget]:
+    """Return one card that lists `items`, or none if there are no items."""
+    return [ListCard(f"dashboard.{name}", heading, items, build_row, count=count)] if items else []
+
+
+def _subtitle(*parts: str) -> str:
+    return "  ·  ".join(filter(None, parts))
+
+
 class DashboardPage(Page):
-    """Base class for dashboards: a greeting above a main column and a side column of cards."""
+    """Base class for dashboards: a greeting and notices above a main column and a side column of cards."""
 
     reload_on = ~Changes(0)
 
@@ -80,6 +104,8 @@ class DashboardPage(Page):
         first_name = context.session.person.name.split()[0]
         self._announcements: Sequence[AnnouncementRow] = ()
         self._last_rendered: tuple[int, tuple[object, ...]] | None = None
+        self._colours: api.CourseColours = {}
+        self._top = vbox(gap=12)
         self._announcement_cards = MasonryLayout(min_width=MIN_MAIN_WIDTH)
         self._main = MasonryLayout(min_width=MIN_MAIN_WIDTH)
         self._side = MasonryLayout(min_width=MIN_SIDE_WIDTH)
@@ -88,14 +114,14 @@ class DashboardPage(Page):
         self._side_panel.setLayout(vbox(self._side, None))
         main_panel = wrap_layout(vbox(self._announcement_cards, self._main, None, gap=16))
         self._columns = hbox(main_panel, self._side_panel, gap=24, stretch=0)
-        self._columns.setStretch(0, 2)
-        self._columns.setStretch(1, 1)
+        self._columns.setStretch(0, 3)
+        self._columns.setStretch(1, 2)
         header = vbox(
             label(_greeting(now.hour).format(first=first_name), "display"),
             label(format_full_date(now_ms(), context.zone), "muted"),
             gap=2,
         )
-        self.set_content(ScrollPage(header, self._columns, None, gap=20))
+        self.set_content(ScrollPage(header, self._top, self._columns, None, gap=20))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Stack the columns vertically in a narrow window."""
@@ -113,17 +139,22 @@ class DashboardPage(Page):
         previous, self._last_rendered = self._last_rendered, (now_ms() // MINUTE_MS, data)
         return previous != self._last_rendered
 
-    def fill_columns(self, main: list[QWidget], side: list[QWidget]) -> None:
-        """Replace the cards in both columns, preserving how far each list was expanded."""
+    def fill_columns(self, main: list[QWidget], side: list[QWidget], top: Sequence[QWidget]) -> None:
+        """Replace the cards in and above both columns, preserving how far each list was expanded."""
         shown = {rows.objectName(): rows.visible_count for rows in self.findChildren(LazyList)}
         for card in (*main, *side):
             if isinstance(card, ListCard):
                 card.rows.grow_to(shown.get(card.rows.objectName(), 0))
-        for box, widgets in ((self._main, main), (self._side, side)):
+        for box, widgets in ((self._top, top), (self._main, main), (self._side, side)):
             clear_layout(box)
             for widget in widgets:
                 box.addWidget(widget)
         self._side_panel.setVisible(bool(side))
+
+    def course_icon(self, icon_name: str, course: int) -> QWidget:
+        """Return a row's icon in the colour that its course has in the sidebar."""
+        role = course_role(course, self._colours[course]) if course in self._colours else "muted"
+        return IconTile(icon_name, role, ICON_SIZE)
 
     def navigate_to(self, name: str, key: int, title: str, item: int | None = None) -> None:
         """Open the page with the given route fields."""
@@ -170,69 +201,43 @@ class DashboardPage(Page):
 class TeachingDashboard(DashboardPage):
     """Base class for dashboards that include the courses the user teaches."""
 
-    def build_assignment_cards(self, overview: api.InstructorOverview) -> tuple[list[QWidget], list[QWidget]]:
-        """Return the "To grade" and "Other assignments" cards, each as a list of zero or one widgets."""
-        ungraded = [item for item in overview.to_grade if item.to_grade or item.drafts]
-        now = now_ms()  # Sort upcoming assignments first, then the most recently due.
-        others = sorted(
-            (item for item in overview.to_grade if not (item.to_grade or item.drafts)),
-            key=lambda item: (has_passed(item.due, now), abs(item.due - now)),
-        )
-        return (
-            [
-                ListCard(
-                    "dashboard.to_grade",
-                    _("To grade"),
-                    ungraded,
-                    self._build_grading_row,
-                    count=len(ungraded),
-                )
-            ]
-            if ungraded
-            else [],
-            [ListCard("dashboard.others", _("Other assignments"), others, self._build_grading_row)]
-            if others
-            else [],
-        )
+    def build_grading_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
+        """Return the "To grade" card, unless there is nothing to grade or release."""
+        waiting = [item for item in overview.to_grade if item.to_grade or item.drafts]
+        return _list_card("to_grade", _("To grade"), waiting, self._build_grading_row, len(waiting))
 
-    def build_student_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
-        """Return the cards for unanswered questions, missing submissions and unread materials."""
-        cards: list[QWidget] = []
-        if overview.unanswered:
-            questions, heading = overview.unanswered[:6], _("Unanswered questions")
-            cards.append(
-                ListCard(
-                    "dashboard.unanswered",
-                    heading,
-                    questions,
-                    self._build_question_row,
-                    count=overview.unanswered_count,
-                )
-            )
-        if overview.missing:
-            assignments: dict[int, list[SubmissionStatusRow]] = {}
-            for item in overview.missing:
-                assignments.setdefault(item.assignment, []).append(item)
-            missing, heading = list(assignments.values()), _("Not submitted")
-            cards.append(
-                ListCard(
-                    "dashboard.missing",
-                    heading,
-                    missing,
-                    self._build_missing_row,
-                    count=len(overview.missing),
-                )
-            )
-        if overview.unread_materials:
-            cards.append(
-                ListCard(
-                    "dashboard.unread",
-                    _("Unread materials"),
-                    overview.unread_materials,
-                    self._build_unread_row,
-                )
-            )
-        return cards
+    def build_schedule_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
+        """Return the cards for overdue work, and for the assignments in which nothing awaits a grade."""
+        now = now_ms()
+        missing: dict[int, list[SubmissionStatusRow]] = {}
+        for status in overview.missing:
+            missing.setdefault(status.assignment, []).append(status)
+        newest_first = list(missing.values())[::-1]
+        others = [
+            item for item in overview.to_grade if not (item.to_grade or item.drafts or item.is_practice)
+        ]
+        upcoming = [item for item in others if not has_passed(item.due, now)]
+        past = [
+            item for item in reversed(others) if has_passed(item.due, now) and item.assignment not in missing
+        ]
+        return [
+            *_list_card(
+                "missing", _("Overdue"), newest_first, self._build_missing_row, len(overview.missing)
+            ),
+            *_list_card("upcoming", _("Upcoming"), upcoming, self._build_grading_row),
+            *_list_card("past", _("Past assignments"), past, self._build_grading_row),
+        ]
+
+    def build_side_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
+        """Return the cards for unanswered questions and unread materials."""
+        questions = overview.unanswered[:MAX_QUESTIONS]
+        heading = _("Unanswered questions")
+        return [
+            *_list_card(
+                "unanswered", heading, questions, self._build_question_row, overview.unanswered_count
+            ),
+            *_list_card("unread", _("Unread materials"), overview.unread_materials, self._build_unread_row),
+        ]
 
     def _build_grading_row(self, item: GradingSummaryRow) -> RowButton:
         counts = [
@@ -249,12 +254,8 @@ class TeachingDashboard(DashboardPage):
         return list_row(
             f"dashboard.grade.{item.assignment}",
             item.title,
-            _("{course_title}  ·  {counts}  ·  {when}").format(
-                course_title=item.course_title,
-                counts=", ".join(counts),
-                when=format_due(item.due, self.zone, now_ms()),
-            ),
-            leading=IconLabel("grading", "accent", 22),
+            _subtitle(item.course_title, format_due(item.due, self.zone, now_ms()), counts[0]),
+            leading=self.course_icon("grading", item.course),
             trailing=tuple(pills),
             accessible_name=_("{title}, {course_title}: {to_grade} to grade, {counts}").format(
                 title=item.title,
@@ -270,8 +271,9 @@ class TeachingDashboard(DashboardPage):
         age = _("waiting {age}").format(age=card.age) if card.age else _("new")
         return list_row(
             f"dashboard.question.{card.question}",
-            card.name,
             text,
+            _subtitle(card.course_title, card.name),
+            leading=self.course_icon("question", card.course),
             trailing=(pill(card.age or _("New"), "warning"),),
             accessible_name=_("Unanswered question from {name}, {age}: {text}").format(
                 name=card.name, age=age, text=text
@@ -286,13 +288,9 @@ class TeachingDashboard(DashboardPage):
         return list_row(
             f"dashboard.missing.{first.assignment}",
             first.title,
-            names,
-            trailing=(
-                pill(
-                    str(count),
-                    "danger" if any(has_passed(item.due, now_ms()) for item in items) else "accent",
-                ),
-            ),
+            _subtitle(first.course_title, names),
+            leading=self.course_icon("assignment", first.course),
+            trailing=(pill(students, "danger"),),
             accessible_name=_("{title}: no submission from {students} ({names})").format(
                 title=first.title, students=students, names=names
             ),
@@ -307,6 +305,7 @@ class TeachingDashboard(DashboardPage):
             f"dashboard.unread.{item.material}",
             title,
             _("{course_title}  ·  read by {read} of {students}").format(**values),
+            leading=self.course_icon("file", item.course),
             accessible_name=_("{title}, {course_title}: read by {read} of {students}").format(
                 title=title, **values
             ),
@@ -315,7 +314,7 @@ class TeachingDashboard(DashboardPage):
 
 
 DUE_GROUP_HEADINGS = {
-    DueBucket.OVERDUE: (N_("Missing"), "danger"),
+    DueBucket.OVERDUE: (N_("Overdue"), "danger"),
     DueBucket.TODAY: (N_("Due today"), "warning"),
     DueBucket.THIS_WEEK: (N_("This week"), "accent"),
     DueBucket.UPCOMING: (N_("Upcoming"), ""),
@@ -346,55 +345,77 @@ class StudentDashboard(DashboardPage):
         """Rebuild the cards if the data has changed."""
         if not self.needs_render(overview, self._reviews):
             return
+        self._colours = overview.colours
         self.show_announcements(overview.announcements)
-        main: list[QWidget] = []
-        if overview.pending_rewraps:
-            main.append(Banner(pending_rewrap_text(overview.pending_rewraps), "warning"))
-        for group, (heading, tone) in DUE_GROUP_HEADINGS.items():
-            items = [
-                item for item in overview.due if deadlines.due_bucket(item.due, now_ms(), self.zone) is group
-            ]
-            if items:
-                build_row = partial(self._build_due_row, tone=tone)
-                main.append(
-                    ListCard(
-                        f"dashboard.{group.name.lower()}", _(heading), items, build_row, count=len(items)
-                    )
-                )
-        reviews = review_cards(self.context, self._reviews)
-        if not overview.due:
-            main += reviews
-        if not overview.progress:
-            message = _("Your courses will appear here once an instructor enrols you.")
-            main.append(Card(EmptyState("book", _("You are not enrolled in any courses"), message)))
-        elif not overview.due and not self._reviews:
-            main.append(Card(EmptyState("check-circle", _("Nothing due"), _("You are all caught up."))))
-        if overview.materials:
-            main.append(
-                ListCard(
-                    "dashboard.materials", _("New materials"), overview.materials, self._build_material_row
-                )
-            )
-        side: list[QWidget] = []
-        if overview.replies:
-            replies = overview.replies
-            side.append(
-                ListCard(
-                    "dashboard.replies", _("New replies"), replies, self._build_reply_row, count=len(replies)
-                )
-            )
-        if overview.feedback:
-            heading = (
-                _("New feedback")
-                if any(item.has_unread_grade for item in overview.feedback)
-                else _("Feedback")
-            )
-            side.append(ListCard("dashboard.grades", heading, overview.feedback, self._build_feedback_row))
+        reviews = review_cards(self.context, self._reviews, self.course_icon)
+        main = [
+            *(self._build_due_cards(overview.due) or reviews),
+            *self._build_empty_cards(overview),
+            *_list_card("practice", _("Practice"), overview.practice, self._build_practice_row),
+            *_list_card("materials", _("New materials"), overview.materials, self._build_material_row),
+        ]
+        replies = overview.replies
+        feedback_heading = _("New feedback") if overview.unread else _("Feedback")
+        side = [
+            *_list_card("replies", _("New replies"), replies, self._build_reply_row, len(replies)),
+            *_list_card("grades", feedback_heading, overview.feedback, self._build_feedback_row),
+        ]
         if overview.due:  # Below the assignments, they would be out of view.
             side += reviews
         if overview.progress:
-            side.append(progress_card(overview.progress))
-        self.fill_columns(main, side)
+            side.append(
+                Card(
+                    label(_("My progress"), "section"), *map(self._build_progress, overview.progress), gap=14
+                )
+            )
+        pending = overview.pending_rewraps
+        self.fill_columns(main, side, [Banner(pending_rewrap_text(pending), "warning")] if pending else [])
+
+    def _build_due_cards(self, due: Sequence[SubmissionStatusRow]) -> list[QWidget]:
+        now = now_ms()
+        cards = []
+        for group, (heading, tone) in DUE_GROUP_HEADINGS.items():
+            items = [item for item in due if deadlines.due_bucket(item.due, now, self.zone) is group]
+            build_row = partial(self._build_due_row, tone=tone)
+            cards += _list_card(group.name.lower(), _(heading), items, build_row, len(items))
+        return cards
+
+    def _build_empty_cards(self, overview: api.StudentOverview) -> list[QWidget]:
+        if not overview.progress:
+            message = _("Your courses will appear here once an instructor enrols you.")
+            return [Card(EmptyState("book", _("You are not enrolled in any courses"), message))]
+        if overview.due or self._reviews:
+            return []
+        return [Card(EmptyState("check-circle", _("Nothing due"), _("You are all caught up.")))]
+
+    def _build_progress(self, item: ProgressRow) -> QWidget:
+        bar = QProgressBar(textVisible=False)
+        bar.setRange(0, max(item.assignments, 1))
+        bar.setValue(item.submitted)
+        bar.setAccessibleName(
+            _("{title}: {submitted} of {assignments} submitted").format(
+                title=item.title, submitted=item.submitted, assignments=item.assignments
+            )
+        )
+        work = _("{submitted} of {assignments} submitted, {graded} graded").format(
+            submitted=item.submitted, assignments=item.assignments, graded=item.graded
+        )
+        reading = _("Materials read: {read} of {materials}").format(read=item.read, materials=item.materials)
+        title = label(item.title, "strong", wrap=True)
+        details = vbox(title, bar, label(work, "small", wrap=True), label(reading, "small", wrap=True), gap=4)
+        return wrap_layout(
+            hbox(vbox(self.course_icon("book", item.course), None), details, gap=12, stretch=1)
+        )
+
+    def _build_practice_row(self, item: SubmissionStatusRow) -> RowButton:
+        has_due_date = item.due != deadlines.NO_DUE_DATE
+        return list_row(
+            f"dashboard.practice.{item.assignment}",
+            item.title,
+            _subtitle(item.course_title, format_due(item.due, self.zone, now_ms()) if has_due_date else ""),
+            leading=self.course_icon("quiz", item.course),
+            on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
+        )
 
     def _build_due_row(self, item: SubmissionStatusRow, tone: str) -> RowButton:
         due = format_due(item.due, self.zone, now_ms())
@@ -406,16 +427,14 @@ class StudentDashboard(DashboardPage):
         elif item.availability.is_upcoming(now_ms()):
             time_left, tone = format_availability(item.availability, now_ms(), self.zone), ""
         elif item.due == deadlines.NO_DUE_DATE:
-            time_left = _("Not submitted")
+            time_left = ""
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
-            _("{due}  ·  {course_title}").format(due=due, course_title=item.course_title),
-            leading=IconLabel("assignment", "accent", 22),
-            trailing=(pill(time_left, tone),),
-            accessible_name=_("{time_left}: {title}, {course_title}, {due}").format(
-                time_left=time_left, title=item.title, course_title=item.course_title, due=due
-            ),
+            _subtitle(item.course_title, due),
+            leading=self.course_icon("assignment", item.course),
+            trailing=(pill(time_left, tone),) if time_left else (),
+            accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )
 
@@ -428,7 +447,7 @@ class StudentDashboard(DashboardPage):
             text.format(
                 course_title=item.course_title, ago=format_time_ago(item.timestamp, self.zone, now_ms())
             ),
-            leading=IconLabel("file", "muted", 22),
+            leading=self.course_icon("file", item.course),
             trailing=() if is_new else (pill(_("Updated"), "warning"),),
             on_click=lambda: self.navigate_to("material", item.material, title, item.course),
         )
@@ -439,6 +458,7 @@ class StudentDashboard(DashboardPage):
             f"dashboard.feedback.{item.assignment}",
             item.title,
             item.course_title,
+            leading=self.course_icon("grades", item.course),
             trailing=badges,
             accessible_name=(
                 _("Feedback on {title}, {course_title}, unread")
@@ -451,12 +471,12 @@ class StudentDashboard(DashboardPage):
     def _build_reply_row(self, item: ReplyRow) -> RowButton:
         subject = item.assignment_title or item.course_title
         title = item.title if item.to_class else _("{name} replied").format(name=item.name)
-        kind = _("shared with the class") if item.to_class else subject
+        kind = _("shared with the class") if item.to_class else item.assignment_title
         return list_row(
             f"dashboard.reply.{item.item}",
             title,
-            f"{kind}  ·  {format_time_ago(item.timestamp, self.zone, now_ms())}",
-            leading=IconLabel("question", "accent", 22),
+            _subtitle(item.course_title, kind, format_time_ago(item.timestamp, self.zone, now_ms())),
+            leading=self.course_icon("question", item.course),
             accessible_name=_("New reply: {title}, {about}").format(title=title, about=subject),
             on_click=lambda: self.navigate_to(
                 "questions", 0, _("Discussions"), item.item if item.to_class else item.question
@@ -471,16 +491,15 @@ class InstructorDashboard(TeachingDashboard):
         pending = await self.context.rewrapper.pending_approvals()
         overview = await api.load_instructor_overview(self.session)
         self.show_overview(overview, pending)
-        self.refresh_after(
-            [*(item.due for item in overview.to_grade), *(item.due for item in overview.missing)]
-        )
+        self.refresh_after(item.due for item in overview.to_grade)
 
     def show_overview(self, overview: api.InstructorOverview, pending: tuple[RewrapApproval, ...]) -> None:
         """Rebuild the cards if the data has changed."""
         if not self.needs_render(overview, pending):
             return
         self.show_announcements(overview.announcements)
-        to_grade, others = self.build_assignment_cards(overview)
+        self._colours = overview.colours
+        to_grade = self.build_grading_cards(overview)
         if not overview.to_grade:
             courses_button = button(
                 _("Go to &courses"),
@@ -493,11 +512,10 @@ class InstructorDashboard(TeachingDashboard):
         elif not to_grade:
             message = _("New submissions will appear here.")
             to_grade = [Card(EmptyState("check-circle", _("Nothing to grade"), message))]
-        main = [*(self.build_restore_access_banner(rewrap) for rewrap in pending), *to_grade, *others]
-        self.fill_columns(main, self.build_student_cards(overview))
-
-
-TILE_WIDTH = 110
+        notices = [self.build_restore_access_banner(rewrap) for rewrap in pending]
+        self.fill_columns(
+            [*to_grade, *self.build_schedule_cards(overview)], self.build_side_cards(overview), notices
+        )
 
 
 class AdministratorDashboard(TeachingDashboard):
@@ -520,26 +538,57 @@ class AdministratorDashboard(TeachingDashboard):
         """Rebuild the cards if the data has changed."""
         if not self.needs_render(overview, pending, self._space_warning):
             return
-        main: list[QWidget] = [self.build_restore_access_banner(rewrap) for rewrap in pending]
-        if overview.backup_warning:
-            main.append(
-                Banner(
-                    overview.backup_warning,
-                    "warning",
-                    button(
-                        _("&Backups"),
-                        "dashboard.to_backup",
-                        on_click=lambda: self.navigate_to("backup", 0, _("Backups")),
-                    ),
-                )
-            )
-        if warnings := "\n".join(filter(None, (self._space_warning, *overview.machine_warnings))):
-            review = button(
+        teaching = overview.teaching
+        self._colours = teaching.colours
+        top = [
+            self._build_tiles(overview),
+            *map(self.build_restore_access_banner, pending),
+            *self._build_notices(overview),
+        ]
+        main = [
+            *self.build_grading_cards(teaching),
+            self._build_actions(),
+            *self.build_schedule_cards(teaching),
+        ]
+        self.fill_columns(main, self.build_side_cards(teaching), top)
+
+    def _build_notices(self, overview: api.AdministratorOverview) -> list[QWidget]:
+        """Return a banner for each page that has something to attend to."""
+        people = _(
+            "You are the only administrator. If you lose your passphrase, no one will be able "
+            "to add people or computers or restore a backup. Add a second administrator on the "
+            "People page."
+        )
+        warnings = "\n".join(
+            filter(None, (self._space_warning, *overview.machine_warnings, _rejected_joins_text(overview)))
+        )
+        machines = "\n".join(filter(None, (warnings, _storage_advice(overview))))
+        notices = (
+            (overview.backup_warning, "warning", _("&Backups"), Route("backup", 0, _("Backups"))),
+            (
+                machines,
+                "warning" if warnings else "accent",
                 _("Review computers"),
-                "dashboard.to_machines",
-                on_click=lambda: self.navigate_to("machines", 0, _("Computers")),
+                Route("machines", 0, _("Computers")),
+            ),
+            (
+                people if overview.is_sole_administrator else "",
+                "accent",
+                _("People"),
+                Route("people", 0, _("People")),
+            ),
+        )
+        return [
+            Banner(
+                text,
+                tone,
+                button(action, f"dashboard.to_{route.name}", on_click=partial(self.context.navigate, route)),
             )
-            main.append(Banner(warnings, "warning", review))
+            for text, tone, action, route in notices
+            if text
+        ]
+
+    def _build_tiles(self, overview: api.AdministratorOverview) -> QWidget:
         tile_layout = MasonryLayout(min_width=TILE_WIDTH)
         headings = {"people": _("People"), "machines": _("Computers")}
         for name, number, text, route in (
@@ -564,9 +613,9 @@ class AdministratorDashboard(TeachingDashboard):
             tile = RowButton(f"dashboard.{name}", f"{number} {text}", content, kind="tile")
             tile.clicked.connect(lambda _=False, route=route: self.navigate_to(route, 0, headings[route]))
             tile_layout.addWidget(tile)
-        tiles = wrap_layout(tile_layout)
-        to_grade, others = self.build_assignment_cards(overview.teaching)
-        main += [tiles, *to_grade]
+        return wrap_layout(tile_layout)
+
+    def _build_actions(self) -> QWidget:
         actions = (
             (
                 "add_people",
@@ -597,44 +646,7 @@ class AdministratorDashboard(TeachingDashboard):
                 Route("announcements", 0, _("Announcements")),
             ),
         )
-        main += [ListCard("dashboard.actions", _("Quick actions"), actions, self._build_action_row), *others]
-        side: list[QWidget] = []
-        if overview.is_sole_administrator:
-            side.append(
-                Banner(
-                    _(
-                        "You are the only administrator. If you lose your passphrase, no one will be able "
-                        "to add people or computers or restore a backup. Add a second administrator on the "
-                        "People page."
-                    ),
-                    "accent",
-                )
-            )
-        if overview.rejected_joins:
-            side.append(
-                Banner(
-                    ngettext(
-                        "{n} attempt to join the school was rejected. See the Computers page.",
-                        "{n} attempts to join the school were rejected. See the Computers page.",
-                        overview.rejected_joins,
-                    ).format(n=overview.rejected_joins),
-                    "warning",
-                )
-            )
-        if overview.storage_nodes < 3:
-            side.append(
-                Banner(
-                    ngettext(
-                        "You have {n} storage computer. Use at least three so that the school keeps "
-                        "running if one fails.",
-                        "You have {n} storage computers. Use at least three so that the school keeps "
-                        "running if one fails.",
-                        overview.storage_nodes,
-                    ).format(n=overview.storage_nodes),
-                    "accent",
-                )
-            )
-        self.fill_columns(main, side + self.build_student_cards(overview.teaching))
+        return ListCard("dashboard.actions", _("Quick actions"), actions, self._build_action_row)
 
     def _build_action_row(self, action: tuple[str, str, str, str, Route]) -> RowButton:
         name, title, text, icon_name, route = action
@@ -642,3 +654,23 @@ class AdministratorDashboard(TeachingDashboard):
         return list_row(
             f"dashboard.{name}", title, text, leading=lead, on_click=lambda: self.context.navigate(route)
         )
+
+
+def _rejected_joins_text(overview: api.AdministratorOverview) -> str:
+    count = overview.rejected_joins
+    text = ngettext(
+        "{n} attempt to join the school was rejected. See the Computers page.",
+        "{n} attempts to join the school were rejected. See the Computers page.",
+        count,
+    )
+    return text.format(n=count) if count else ""
+
+
+def _storage_advice(overview: api.AdministratorOverview) -> str:
+    count = overview.storage_nodes
+    text = ngettext(
+        "You have {n} storage computer. Use at least three so that the school keeps running if one fails.",
+        "You have {n} storage computers. Use at least three so that the school keeps running if one fails.",
+        count,
+    )
+    return text.format(n=count) if count < SAFE_STORAGE_NODES else ""

@@ -11,7 +11,7 @@ from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.courses.materials import Material, MaterialEdit, MaterialRead
 from lms_desktop.school.courses.overrides import Accommodation
-from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket, has_passed
+from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket
 from lms_desktop.school.discussions.discussions import Citation, ClassAnswer, ThreadCreate, ThreadPost
 from lms_desktop.school.grading import grades
 from lms_desktop.school.grading.grades import GradeCorrect
@@ -193,13 +193,13 @@ def test_resubmission_needs_grading_again(school: PopulatedSchool) -> None:
     assert rows["Essay"].to_grade == 1
 
 
-def test_missing_lists_students_without_a_submission(school: PopulatedSchool) -> None:
-    rows = submission_status.list_missing_submissions(school.world.db, school.instructor, START)
-    assert [(row.title, row.name, has_passed(row.due, START)) for row in rows] == [
-        ("Old", "Bo Chan", True),
-        ("Quiz", "Ann Lee", False),
-        ("Essay", "Bo Chan", False),
-    ]
+def test_missing_lists_only_overdue_students_without_a_submission(school: PopulatedSchool) -> None:
+    def missing(now: int) -> list[tuple[str, str]]:
+        rows = submission_status.list_missing_submissions(school.world.db, school.instructor, now)
+        return [(row.title, row.name) for row in rows]
+
+    assert missing(START) == [("Old", "Bo Chan")]
+    assert missing(START + 5 * DAY) == [("Old", "Bo Chan"), ("Quiz", "Ann Lee"), ("Essay", "Bo Chan")]
 
 
 def test_missing_list_drops_the_oldest_assignments_at_its_limit(
@@ -207,11 +207,12 @@ def test_missing_list_drops_the_oldest_assignments_at_its_limit(
 ) -> None:
     """Current assignments matter most on the dashboard."""
     monkeypatch.setattr(submission_status, "MAX_MISSING_ROWS", 2)
-    rows = submission_status.list_missing_submissions(school.world.db, school.instructor, START)
+    now = START + 5 * DAY
+    rows = submission_status.list_missing_submissions(school.world.db, school.instructor, now)
     assert [(row.title, row.name) for row in rows] == [("Quiz", "Ann Lee"), ("Essay", "Bo Chan")]
     world = school.world
     both = world.add_assignment(school.instructor, school.course, "Both", START + 4 * DAY)
-    rows = submission_status.list_missing_submissions(world.db, school.instructor, START)
+    rows = submission_status.list_missing_submissions(world.db, school.instructor, now)
     assert {row.assignment for row in rows} == {both}, "an assignment must not be listed partially"
 
 

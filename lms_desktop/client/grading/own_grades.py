@@ -68,6 +68,8 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
     if entry.held is not None:
         return _("After closing"), "warning"
+    if entry.is_practice:
+        return _("Practice"), ""
     if entry.is_waived:
         return _("Not required"), ""
     return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")

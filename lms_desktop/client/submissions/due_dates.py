@@ -2,9 +2,10 @@
 
 from dataclasses import dataclass
 
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.deadlines import format_interval, format_time_with_zone
+from lms_desktop.school.deadlines import format_interval
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
 
@@ -56,7 +57,7 @@ class StudentDeadline:
     @property
     def due_text(self) -> str:
         """The due date, formatted for display."""
-        return format_time_with_zone(self.status.due, self.zone)
+        return format_deadline(self.status.due, self.zone)
 
     @property
     def summary(self) -> str:
@@ -71,12 +72,17 @@ class StudentDeadline:
             return _("submitted")
         if self.status.held is not None:
             return _("waiting to be accepted")
+        return self._unsubmitted_summary()
+
+    def _unsubmitted_summary(self) -> str:
         if self.status.is_waived:
             return _("not required")
         if self.is_upcoming:
             return _("not open yet")
         if not self.accepts_submissions:
             return _("closed")
+        if self.status.is_practice:
+            return _("optional")
         if not self.has_due_date:
             return _("not submitted")
         return deadlines.format_time_left(self.status.due, self.now, self.zone)
@@ -113,7 +119,7 @@ class StudentDeadline:
         return "" if closing is None else _("It closes on {time}.").format(time=self._format(closing))
 
     def _format(self, time: int | None) -> str:
-        return "" if time is None else format_time_with_zone(time, self.zone)
+        return "" if time is None else format_deadline(time, self.zone)
 
     def _lateness_text(self) -> str:
         if not self.has_due_date:
@@ -131,7 +137,7 @@ class StudentDeadline:
             text = _("You have an extension until {time}.").format(time=self._format(closing))
             return "" if closing == self.status.closes else text
         return _("You have an extension until {due}. The original due date is {original}.").format(
-            due=self.due_text, original=format_time_with_zone(self.default_due, self.zone)
+            due=self.due_text, original=format_deadline(self.default_due, self.zone)
         )
 
     def resubmit_text(self, number: int | None) -> str:

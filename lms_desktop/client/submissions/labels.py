@@ -71,7 +71,8 @@ def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
     elif details.current_version or details.grade or deadline.status.exempt:
         tone = "success"
     else:
-        tone = "danger" if deadline.accepts_submissions and deadline.is_overdue else "accent"
+        is_missing = deadline.accepts_submissions and deadline.is_overdue and not deadline.status.is_practice
+        tone = "danger" if is_missing else "accent"
     return deadline.summary.capitalize(), tone
 
 

@@ -170,7 +170,7 @@ async def load_unseen_assignments(
 
 async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) -> None:
     """Clear the student's notification of a new assignment. Offline it stays, to keep the outbox for work."""
-    if status.is_inactive or not status.is_outstanding:
+    if status.is_inactive or not (status.is_outstanding or status.is_practice):
         return
     if status.assignment not in await load_unseen_assignments(session, [status]):
         return

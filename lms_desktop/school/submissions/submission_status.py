@@ -93,6 +93,7 @@ class SubmissionStatusRow(Row):
             have yet to reissue their override.
         opens: The assignment's own date, like `closes`. `availability` applies the extension.
         held: The newest submission that arrived after the closing date and that staff can accept.
+        is_practice: It is a practice quiz, which nobody has to submit.
     """
 
     course: int
@@ -127,6 +128,7 @@ class SubmissionStatusRow(Row):
     opens: Annotated[int | None, Since(2)] = None
     closes: Annotated[int | None, Since(2)] = None
     held: Annotated[int | None, Since(2)] = None
+    is_practice: Annotated[bool, Since(2)] = False
 
     @property
     def is_assigned(self) -> bool:
@@ -170,7 +172,7 @@ class SubmissionStatusRow(Row):
     @property
     def is_outstanding(self) -> bool:
         """Whether the student still has to submit, whether or not the due date has passed."""
-        return self.submission is None and not self.exempt and not self.is_waived
+        return self.submission is None and not (self.exempt or self.is_waived or self.is_practice)
 
     @property
     def needs_grading(self) -> bool:
@@ -227,6 +229,7 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         is_selection_unreadable=False,
         opens=row.content.opens,
         closes=row.content.closes,
+        is_practice=row.quiz is not None and row.quiz.practice,
     )
 
 
@@ -245,10 +248,15 @@ HELD_SQL = """w.held AND NOT EXISTS (
     WHERE x.assignment = w.assignment AND x.student = w.student AND x.number > w.number
         AND NOT x.conflicting)"""
 """Whether submission ``w`` is held, and no later version has counted."""
+_PRACTICE = f"(a.quiz IS NOT NULL AND r.grading = {GradingType.UNGRADED:d})"
+_HAS_VERSION_2 = "(SELECT rules_version >= 2 FROM school_settings)"
+"""Until then, added fields keep their defaults, so that older apps can read the rows."""
+_IS_PRACTICE = f"{_PRACTICE} AND {_HAS_VERSION_2} AS is_practice"
+_COURSE = f"CASE WHEN {_HAS_VERSION_2} THEN e.course ELSE 0 END AS course"
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
-    r.opens, r.due, r.closes, u.until AS extended, t.submission,
+    r.opens, r.due, r.closes, u.until AS extended, t.submission, {_IS_PRACTICE},
     (SELECT w.submission FROM school_submissions w
         WHERE w.assignment = a.assignment AND w.student = e.student AND {HELD_SQL}
         ORDER BY w.number DESC) AS held,
@@ -397,35 +405,31 @@ def list_graded_assignments(
 def list_missing_submissions(
     db: Database, person: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
-    """Return unsubmitted, ungraded work that is overdue or due within a week in a person's courses.
+    """Return unsubmitted, ungraded work that is overdue in a person's courses.
 
     Rows are sorted by due date. Beyond `MAX_MISSING_ROWS`, whole assignments are dropped, oldest first.
     """
     where = (
         f"""
         e.active AND NOT a.archived AND NOT k.archived AND NOT {EXEMPT_SQL}
-        AND t.submission IS NULL AND t.grade IS NULL AND r.due < ?
+        AND t.submission IS NULL AND t.grade IS NULL AND NOT {_PRACTICE} AND r.due < ?
         """
         + _TAUGHT
     )
-    order, horizon = "r.due DESC, a.position DESC", now + 8 * deadlines.DAY
+    order = "r.due DESC, a.position DESC"
     limit = MAX_MISSING_ROWS + 1
     statuses = _select_statuses(
-        db, accommodations, _FOR_STAFF, where, horizon, person, person, order=order, limit=limit
+        db, accommodations, _FOR_STAFF, where, now, person, person, order=order, limit=limit
     )
     if len(statuses) > MAX_MISSING_ROWS:
         truncated_assignment = statuses[-1].assignment
         statuses = [status for status in statuses if status.assignment != truncated_assignment] or statuses[
             :MAX_MISSING_ROWS
         ]
-    (zone,) = db.execute("SELECT zone FROM school_settings").fetchone()
-    this_week = [
-        status
-        for status in statuses
-        if status.is_outstanding
-        and deadlines.due_bucket(status.due, now, zone) < deadlines.DueBucket.UPCOMING
+    overdue = [
+        status for status in statuses if status.is_outstanding and deadlines.has_passed(status.due, now)
     ]
-    return sorted(this_week, key=lambda status: status.due)
+    return sorted(overdue, key=lambda status: status.due)
 
 
 _LATE = f"""
@@ -474,7 +478,7 @@ def list_held_statuses(
 
 
 class ProgressRow(Row):
-    """One student's progress counts in a course, excluding archived items and exemptions."""
+    """One student's progress counts in a course, excluding archived items, exemptions and practice."""
 
     title: str
     student: int
@@ -485,6 +489,7 @@ class ProgressRow(Row):
     assignments: int
     submitted: int
     graded: int
+    course: Annotated[int, Since(2)] = 0
 
 
 class GradingSummaryRow(Row):
@@ -499,10 +504,12 @@ class GradingSummaryRow(Row):
     to_grade: int
     drafts: int
     released: int
+    course: Annotated[int, Since(2)] = 0
+    is_practice: Annotated[bool, Since(2)] = False
 
 
 _PROGRESS = f"""{ACCOMMODATIONS_CTE}
-SELECT c.title, p.person AS student, p.name, p.username,
+SELECT {_COURSE}, c.title, p.person AS student, p.name, p.username,
     (SELECT count(*) FROM school_materials m WHERE m.course = e.course AND NOT m.archived) AS materials,
     (SELECT count(*) FROM school_materials m
         JOIN school_reads d ON d.material = m.material AND d.student = e.student
@@ -515,7 +522,7 @@ JOIN school_people p ON p.person = e.student
 LEFT JOIN school_assignments a ON a.course = e.course AND NOT a.archived AND NOT EXISTS (
     SELECT 1 FROM school_revisions r
     LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
-    WHERE r.revision = a.revision AND {EXEMPT_SQL})
+    WHERE r.revision = a.revision AND ({EXEMPT_SQL} OR {_PRACTICE}))
 LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
 WHERE e.active AND {{where}}
 GROUP BY e.course, e.student ORDER BY {{order}}
@@ -548,7 +555,7 @@ def list_course_progress(
 
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
-SELECT k.title AS course_title, a.assignment, r.title, r.due,
+SELECT {_COURSE}, k.title AS course_title, a.assignment, r.title, r.due, {_IS_PRACTICE},
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     count(t.submission) AS submitted,
     sum(t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND NOT {EXEMPT_SQL}

@@ -17,9 +17,13 @@ from lms_desktop.views.widgets.common import button, hbox
 
 
 class CodeButtons(QWidget):
-    """Runs the files that `read_files` returns. `tested` carries the numbers of passed and of all tests."""
+    """Runs the files that `read_files` returns. `tested` carries the numbers of passed and of all tests.
+
+    Emits `loaded` once `has_tests` is known.
+    """
 
     tested = Signal(int, int)
+    loaded = Signal()
 
     def __init__(self, page: Page, assignment: int, read_files: ProgramReader) -> None:
         super().__init__()
@@ -30,6 +34,11 @@ class CodeButtons(QWidget):
         self.setLayout(hbox(self._run_button, self._test_button))
         self._run_button.hide()
         self._test_button.hide()
+
+    @property
+    def has_tests(self) -> bool:
+        """Whether the assignment has tests that the student can run."""
+        return self._suite.has_tests
 
     def set_file_names(self, names: list[str]) -> None:
         """Offer Run if any of these files is a Python program."""
@@ -43,7 +52,8 @@ class CodeButtons(QWidget):
         session = self._page.session
         course = (await get_assignment(session, self._assignment)).course
         self._suite = await load_suite(session, course=course, assignment=self._assignment)
-        self._test_button.setVisible(self._suite.has_tests)
+        self._test_button.setVisible(self.has_tests)
+        self.loaded.emit()
 
     async def _read(self) -> ProgramFiles:
         files = await self._read_files()

@@ -102,6 +102,11 @@ class TypedAnswerEditor(QWidget):
         if self._sync.draft.warning:
             self._context.run_in_background(self._sync.draft.load())
 
+    def set_closed(self, is_closed: bool) -> None:
+        """While the assignment accepts nothing, the answer can be read and copied, but not changed."""
+        self.text.setReadOnly(is_closed)
+        self.submit_button.setVisible(not is_closed)
+
     async def _load(self, latest: SubmissionRow | None) -> None:
         draft = self._sync.draft
         await draft.load()

@@ -1,6 +1,7 @@
 """The drop zone in which a student chooses the files to submit."""
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
@@ -12,11 +13,20 @@ from lms_desktop.client.courses.file_requirements import (
 )
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import N_, _
-from lms_desktop.views.widgets.common import button, hbox, label, relabel, restyle, vbox, wrap_layout
+from lms_desktop.views.widgets.common import (
+    attach_menu,
+    button,
+    hbox,
+    icon_button,
+    label,
+    relabel,
+    restyle,
+    vbox,
+    wrap_layout,
+)
 from lms_desktop.views.widgets.dialogs import choose_folder
 from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.layouts import FlowLayout
 
 SAMPLE_PDF_NAME = "work.pdf"  # Used to test whether the assignment accepts a generated PDF.
 
@@ -42,11 +52,11 @@ class FilePicker(QWidget):
             _("&Type or paste text ..."), "submission.text", kind="link", on_click=on_type
         )
         self._required_label, self._hint_label = label("", "strong", wrap=True), label("", "small", wrap=True)
-        folder = button(
-            _("Choose a &folder ..."),
-            "submission.folder",
-            kind="link",
-            on_click=lambda: choose_folder(self, _("Choose a folder"), lambda path: on_chosen((path,))),
+        choose = partial(choose_folder, self, _("Choose a folder"), lambda path: on_chosen((path,)))
+        more = attach_menu(
+            icon_button("more", "submission.more", _("More ways to add files")),
+            "submission",
+            [("folder", "upload", _("Choose a &folder ..."), choose)],
         )
         previous = button(
             _("Show previous files"),
@@ -64,7 +74,7 @@ class FilePicker(QWidget):
                 self._hint_label,
                 self._previous,
                 self.drop_zone,
-                FlowLayout(folder, self._text_button, first_at_left=True),
+                hbox(self._text_button, None, more),
                 gap=8,
             )
         )
@@ -79,10 +89,7 @@ class FilePicker(QWidget):
         )
         self._required_label.setText(template.format(files=format_requirements(content.required_files)))
         self._required_label.setVisible(bool(content.required_files))
-        default_hint = _("Add one or more files of any type, or a folder.")
-        self._hint_label.setText(
-            format_hints(content.required_files) if content.required_files else default_hint
-        )
+        self._hint_label.setText(format_hints(content.required_files) if content.required_files else "")
         self._hint_label.setVisible(bool(self._hint_label.text()))
         self._previous.setVisible(bool(details.versions))
         relabel(

@@ -1,18 +1,15 @@
-"""The student's Grades page: assignments, feedback, grade history and course progress."""
+"""The student's Grades page: assignments, feedback, grade history and course totals."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from functools import partial
 
-from PySide6.QtWidgets import QProgressBar
-
-from lms_desktop.client import dashboard as dashboard_api
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
+from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
     load_assignment_details,
@@ -21,7 +18,6 @@ from lms_desktop.client.submissions.student_assignment import (
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.submissions.submission_status import ProgressRow
 from lms_desktop.views.grade_changes.history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
@@ -30,7 +26,6 @@ from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
     Card,
-    EmptyState,
     ScrollPage,
     button,
     clear_layout,
@@ -44,13 +39,14 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_TOTALS_HEIGHT = 220
+MIN_SIDE_PANEL_WIDTH = 320
 MAX_SIDE_PANEL_WIDTH = 480
 
 
 class GradesPage(Page):
     """Lists the signed-in student's assignments and released grades."""
 
-    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PROGRESS
+    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -65,7 +61,7 @@ class GradesPage(Page):
                 Column(
                     _("Points"),
                     format_score,
-                    130,
+                    100,
                     right=True,
                     key=lambda item: -1 if item.earned is None else item.earned,
                 ),
@@ -78,13 +74,11 @@ class GradesPage(Page):
         self._detail = vbox(gap=14)
         self._totals = ScrollPage(padding=0)
         self._totals.hide()
-        self._progress_box = vbox()
         side = ScrollPage(padding=0, gap=14)
-        side.setMinimumWidth(320)
         side.setMaximumWidth(MAX_SIDE_PANEL_WIDTH)
         side.body.addLayout(self._detail)
-        side.body.addLayout(self._progress_box)
         side.body.addStretch(1)
+        side.setMinimumWidth(MIN_SIDE_PANEL_WIDTH)
         panes = (wrap_layout(vbox(self.table, self._totals, gap=14, stretch=0)), side)
         splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 330], gap=16)
         content = wrap_layout(
@@ -100,10 +94,8 @@ class GradesPage(Page):
         self.set_content(content)
 
     async def load(self) -> None:
-        """Load the student's grades and progress."""
-        entries = await api.load_own_grades(self.session)
-        dashboard = await dashboard_api.load_student_overview(self.session)
-        self.show_grades(entries, dashboard.progress)
+        """Load the student's grades and totals."""
+        self.show_grades(await api.load_own_grades(self.session))
         self._rewrap_banner.refresh()
         self.tasks.start(self._load_totals(), key="totals")
 
@@ -137,14 +129,9 @@ class GradesPage(Page):
             card.show()  # so that it is styled before it is measured
             self._totals.setFixedHeight(min(card.sizeHint().height(), MAX_TOTALS_HEIGHT))
 
-    def show_grades(
-        self, entries: tuple[api.StudentGradeEntry, ...], progress: Sequence[ProgressRow]
-    ) -> None:
+    def show_grades(self, entries: tuple[api.StudentGradeEntry, ...]) -> None:
         """Fill the table, keeping the selection or else selecting the first unread grade."""
         self.table.set_rows(entries)
-        clear_layout(self._progress_box)
-        if progress:
-            self._progress_box.addWidget(progress_card(progress))
         current = self.table.selected_row()
         if current is not None:
             self._on_select(current)
@@ -153,11 +140,8 @@ class GradesPage(Page):
             self.table.select(candidates[0].assignment)
         else:
             clear_layout(self._detail)
-            self._detail.addWidget(
-                Card(
-                    EmptyState("grades", _("No assignments yet"), _("Grades will appear here once released."))
-                )
-            )
+            message = label(_("Grades will appear here once released."), "muted", wrap=True)
+            self._detail.addWidget(Card(label(_("No assignments yet"), "strong", wrap=True), message, gap=4))
 
     def _on_select(self, item: api.StudentGradeEntry | None) -> None:
         if item is not None:
@@ -189,55 +173,32 @@ class GradesPage(Page):
                 Route("assignment", status.assignment, status.course_title)
             ),
         )
+        self._detail.addLayout(hbox(open_button, None))
         self._detail.addWidget(label(details.row.content.title, "section", wrap=True))
         if details.grade is not None:
             self._detail.addWidget(grade_card(details.grade, self.context, self._files))
             if details.grade.content.rubric is not None:
                 self._detail.addWidget(rubric_card(details.grade.content.rubric))
         else:
-            text = details.deadline.held_text() or (
-                _("Submitted, not graded yet.")
-                if details.current_version
-                else _("Due {due_text}.").format(due_text=details.deadline.due_text)
-                if details.deadline.has_due_date
-                else _("No due date")
-            )
-            self._detail.addWidget(Card(label(_("Not released"), "strong"), label(text, "muted"), gap=4))
+            self._detail.addWidget(_ungraded_card(details))
         if len(history) > 1:
             self._detail.addWidget(history_card(history, self.context.zone))
-        self._detail.addLayout(hbox(open_button, None))
 
 
-def progress_card(progress: Sequence[ProgressRow]) -> Card:
-    """Build a card with the student's progress in each course."""
-    card = Card(label(_("My progress"), "section"), gap=14)
-    for item in progress:
-        bar = QProgressBar()
-        bar.setRange(0, max(item.assignments, 1))
-        bar.setValue(item.submitted)
-        bar.setTextVisible(False)
-        bar.setAccessibleName(
-            _("{title}: {submitted} of {assignments} submitted").format(
-                title=item.title, submitted=item.submitted, assignments=item.assignments
-            )
-        )
-        card.body.addLayout(
-            vbox(
-                label(item.title, "strong", wrap=True),
-                bar,
-                label(
-                    _("{submitted} of {assignments} submitted, {graded} graded").format(
-                        submitted=item.submitted, assignments=item.assignments, graded=item.graded
-                    ),
-                    "small",
-                ),
-                label(
-                    _("Materials read: {read} of {materials}").format(
-                        read=item.read, materials=item.materials
-                    ),
-                    "small",
-                ),
-                gap=5,
-            )
-        )
-    return card
+def _ungraded_card(details: AssignmentDetails) -> Card:
+    """Build a card that says where work without a released grade stands."""
+    deadline = details.deadline
+    if deadline.held_text():
+        text = deadline.held_text()
+    elif deadline.status.is_practice:
+        text = _("Practice quizzes are not graded.")
+    elif details.current_version:
+        text = _("Your grade will appear here once it is released.")
+    elif deadline.status.exempt:
+        text = deadline.late_policy_text()
+    elif deadline.has_due_date:
+        text = _("Due {due_text}.").format(due_text=deadline.due_text)
+    else:
+        text = _("No due date")
+    status, _tone = assignment_badge(details)
+    return Card(label(status, "strong", wrap=True), label(text, "muted", wrap=True), gap=4)

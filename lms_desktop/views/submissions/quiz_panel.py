@@ -1,5 +1,7 @@
 """The part of a student's assignment page that starts a quiz and lists their attempts."""
 
+from collections.abc import Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from msgspec.structs import replace
@@ -15,7 +17,13 @@ from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.quizzes.quiz_records import QuizReview
-from lms_desktop.school.quizzes.quizzes import QuizRow, allowed_minutes, is_reopened, list_attempts
+from lms_desktop.school.quizzes.quizzes import (
+    AttemptRow,
+    QuizRow,
+    allowed_minutes,
+    is_reopened,
+    list_attempts,
+)
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.submissions.receipt import ReceiptBox
@@ -33,6 +41,59 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.icons import IconLabel
+
+
+@dataclass(frozen=True, slots=True)
+class _Attempts:
+    """One student's attempts at a quiz.
+
+    Attributes:
+        is_open: The ledger has no submission for one of them.
+        is_queued: That submission is waiting in the outbox.
+    """
+
+    quiz: QuizRow
+    student: int
+    rows: Sequence[AttemptRow]
+    is_open: bool
+    is_queued: bool
+
+    @property
+    def used(self) -> int:
+        return self.rows[-1].number if self.rows else 0
+
+    @property
+    def allowed(self) -> int:
+        return max(self.used, self.quiz.allowed_attempts(self.student))
+
+    @property
+    def can_continue(self) -> bool:
+        return self.is_open or is_reopened(self.rows)
+
+    @property
+    def settings(self) -> QuizSettings:
+        """Those of the attempt that the student would continue or start."""
+        if self.is_queued or not self.can_continue:
+            return self.quiz.settings
+        if self.is_open:
+            return self.rows[-1].quiz
+        return replace(self.quiz.settings, minutes=self.rows[-1].reopened_minutes)
+
+    def describe_obstacle(self, deadline: StudentDeadline) -> str:
+        """Say why the student cannot start or continue now, or return an empty string."""
+        if self.is_queued:
+            return _("Your answers will be sent when enough computers are online. Leave this one on.")
+        if self.can_continue:
+            return ""
+        if self.used == self.allowed:
+            return _("You have no attempts left.")
+        if deadline.is_upcoming:
+            return deadline.opening_text()
+        if not deadline.accepts_submissions:
+            return _("This quiz is closed.")
+        if self.quiz.settings.exam_mode and self.student not in self.quiz.sitting:
+            return _("Wait for your instructor to start this exam. If you arrived late, tell them.")
+        return ""
 
 
 class QuizPanel(Card):
@@ -65,7 +126,8 @@ class QuizPanel(Card):
 
     async def load(self, details: AssignmentDetails) -> None:
         """Load the student's attempts and show the panel."""
-        session, student = self._context.session, self._context.session.person.number
+        session = self._context.session
+        student = session.person.number
         quiz = await load_quiz(session, details.row.assignment)
         rows = await session.query(list_attempts, quiz.assignment, student)
         extra = (await load_extra_time(session, quiz.course, student)).get(student, 0)
@@ -78,47 +140,40 @@ class QuizPanel(Card):
             skip_locked=True,
         )
         open_attempts = {row.attempt for row in rows if row.submission is None}
-        settings, obstacle = quiz.settings, ""
-        used, reopened = rows[-1].number if rows else 0, is_reopened(rows)
-        allowed = max(used, quiz.allowed_attempts(student))
-        if open_attempts & await list_queued_attempts(session):
-            obstacle = _("Your answers will be sent when enough computers are online. Leave this one on.")
-        elif open_attempts:
-            settings = rows[-1].quiz
-        elif reopened:
-            settings = replace(settings, minutes=rows[-1].reopened_minutes)
-        elif used == allowed:
-            obstacle = _("You have no attempts left.")
-        elif details.deadline.is_upcoming:
-            obstacle = details.deadline.opening_text()
-        elif not details.deadline.accepts_submissions:
-            obstacle = _("This quiz is closed.")
-        elif settings.exam_mode and student not in quiz.sitting:
-            obstacle = _("Wait for your instructor to start this exam. If you arrived late, tell them.")
-        self._route = Route(
-            "attempt", quiz.assignment, details.deadline.status.course_title, len(rows) + (not open_attempts)
-        )
-        self._heading.setText(
-            _("Exam") if settings.exam_mode else _("Practice quiz") if settings.practice else _("Quiz")
-        )
-        notice = obstacle or ("" if open_attempts else _dates_notice(details.deadline, settings))
-        self._notice.set_message(
-            _("Your instructor reopened your attempt. Your answers are kept.") if reopened else notice
-        )
-        relabel(self._start, _("&Continue attempt") if open_attempts or reopened else _("&Start attempt"))
-        self._start.setVisible(not obstacle)
-        self._show_practice(quiz, details, has_attempt=bool(open_attempts or reopened))
+        is_queued = bool(open_attempts & await list_queued_attempts(session))
+        attempts = _Attempts(quiz, student, rows, is_open=bool(open_attempts), is_queued=is_queued)
+        settings = attempts.settings
+        self._show_start(attempts, details.deadline)
+        self._show_practice(quiz, details, has_attempt=attempts.can_continue)
         self._review.setVisible(bool(reviews) or (settings.practice and len(rows) > len(open_attempts)))
+        self._heading.setText(_heading(settings))
         clear_layout(self._facts)
-        for icon_name, text in _conditions(settings, used, allowed, extra):
+        for icon_name, text in _conditions(settings, attempts.used, attempts.allowed, extra):
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
+        self._show_attempts(rows, details)
+        self.show()
+
+    def _show_start(self, attempts: _Attempts, deadline: StudentDeadline) -> None:
+        number = len(attempts.rows) + (not attempts.is_open)
+        self._route = Route("attempt", attempts.quiz.assignment, deadline.status.course_title, number)
+        obstacle = attempts.describe_obstacle(deadline)
+        if is_reopened(attempts.rows):
+            notice = _("Your instructor reopened your attempt. Your answers are kept.")
+        elif obstacle or attempts.is_open:
+            notice = obstacle
+        else:
+            notice = _dates_notice(deadline, attempts.settings)
+        self._notice.set_message(notice)
+        relabel(self._start, _("&Continue attempt") if attempts.can_continue else _("&Start attempt"))
+        self._start.setVisible(not obstacle)
+
+    def _show_attempts(self, rows: Sequence[AttemptRow], details: AssignmentDetails) -> None:
         clear_layout(self._attempts)
         versions = {version.submission: version for version in details.versions}
         submitted = {row.number: versions[row.submission] for row in rows if row.submission in versions}
         for number, version in submitted.items():
             self._attempts.addWidget(self._attempt_row(number, version))
         self._receipt.show_version(details.current_version)
-        self.show()
 
     def _show_practice(self, quiz: QuizRow, details: AssignmentDetails, *, has_attempt: bool) -> None:
         """Offer practice with hints, as the primary action unless an attempt is in progress."""
@@ -140,6 +195,12 @@ class QuizPanel(Card):
             trailing=(pill(_("Collected") if version.is_collected else _("Submitted"), "success"),),
             on_click=partial(self._receipt.show_version, version),
         )
+
+
+def _heading(settings: QuizSettings) -> str:
+    if settings.exam_mode:
+        return _("Exam")
+    return _("Practice quiz") if settings.practice else _("Quiz")
 
 
 def _dates_notice(deadline: StudentDeadline, settings: QuizSettings) -> str:

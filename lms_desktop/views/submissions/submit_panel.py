@@ -86,6 +86,7 @@ class SubmitPanel(Card):
         self._pending_box = wrap_layout(hbox(cancel, None))
         self.receipt = ReceiptBox(self.context, self.tasks)
         self._title = label(_("Your submission"), "section", wrap=True)
+        self._closed_banner = Banner()
         self._sections = (
             self.selection,
             self._editor,
@@ -95,7 +96,15 @@ class SubmitPanel(Card):
             self._pending_box,
         )
         add_to_layout(
-            self.body, (self._title, self.error_banner, *self._sections, self.workspace, self._actions)
+            self.body,
+            (
+                self._title,
+                self._closed_banner,
+                self.error_banner,
+                *self._sections,
+                self.workspace,
+                self._actions,
+            ),
         )
         self._show_only()
 
@@ -119,6 +128,7 @@ class SubmitPanel(Card):
             if focus is not None and widget not in widgets and widget.isAncestorOf(focus):
                 self.setFocus()  # Hiding the focused widget would move focus to the sidebar.
             widget.setVisible(widget in widgets)
+        self._closed_banner.set_message("")
         self.selection.is_locked = self.progress in widgets
         self.workspace.set_leading(self._actions in widgets)
         self.selection_shown.emit(self.submit_bar in widgets)
@@ -147,10 +157,17 @@ class SubmitPanel(Card):
             return
         self.receipt.show_version(details.current_version)
         self.receipt.setVisible(details.current_version is not None)
+        is_open = details.deadline.accepts_submissions
         if not self._editor.isHidden():
-            self._editor.refresh(next(iter(details.versions), None))
-        elif self.selection.prepared is None and not self._has_chosen_upload:
+            self._refresh_editor(details)
+        elif self.selection.prepared is None and not (self._has_chosen_upload and is_open):
             self._show_idle(details)
+
+    def _refresh_editor(self, details: AssignmentDetails) -> None:
+        is_closed = not details.deadline.accepts_submissions
+        self._editor.refresh(next(iter(details.versions), None))
+        self._editor.set_closed(is_closed)
+        self._closed_banner.set_message(details.deadline.late_policy_text() if is_closed else "", "warning")
 
     def _show_idle(self, details: AssignmentDetails) -> None:
         current, deadline = details.current_version, details.deadline
@@ -180,6 +197,7 @@ class SubmitPanel(Card):
             self._show_only(self.selection)
             return self.selection.picker.drop_zone.choose
         self._show_only(self._editor)
+        self._editor.set_closed(False)
         self._editor.open(next(iter(details.versions), None))
         return self._editor.text
 

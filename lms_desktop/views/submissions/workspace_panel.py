@@ -63,6 +63,9 @@ class WorkspacePanel(QWidget):
         self._submitted: PreparedSubmission | None = None
         self._unsubmitted = Banner()
         self._task: asyncio.Task[Any] | None = None
+        introduction = _(
+            "Open a folder for this assignment. What you save there follows you to any computer."
+        )
         self._open = button(
             _("Start &working"),
             "workspace.open",
@@ -72,6 +75,13 @@ class WorkspacePanel(QWidget):
             _("Submit workspace"),
             "workspace.submit",
             on_click=lambda: self._start(self._submit_files),
+        )
+        self._offer = button(
+            _("Start a &workspace"),
+            "workspace.open",
+            kind="link",
+            tooltip=introduction,
+            on_click=lambda: self._start(self._open_folder),
         )
         self._hand = button(
             _("Raise hand"),
@@ -100,11 +110,7 @@ class WorkspacePanel(QWidget):
                 ),
             ),
         )
-        self._status = label(
-            _("Open a folder for this assignment. What you save there follows you to any computer."),
-            "muted",
-            wrap=True,
-        )
+        self._status = label(introduction, "muted", wrap=True)
         details = button(
             _("Details"),
             "workspace.details",
@@ -116,12 +122,21 @@ class WorkspacePanel(QWidget):
         self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
         self._code = CodeButtons(page, assignment, self.read_files)
         self._code.tested.connect(self.report_tests)
+        self._code.loaded.connect(self.update_status)
         self._title, self._notice = label(_("Workspace"), "strong"), label("", "small", wrap=True)
-        header = hbox(self._title, None, self._hand, self._more)
+        header = hbox(self._title, self._offer, None, self._hand, self._more)
         notices = self._queued, self._status, self._warning, self._unsubmitted
         actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
         self.setLayout(vbox(divider(), header, *notices, *actions, self._progress, self._notice))
-        for widget in (self._progress, self._submit, self._code):
+        for widget in (
+            self._title,
+            self._status,
+            self._open,
+            self._offer,
+            self._progress,
+            self._submit,
+            self._code,
+        ):
             widget.hide()
 
     async def load(self, details: AssignmentDetails) -> None:
@@ -162,7 +177,6 @@ class WorkspacePanel(QWidget):
             )
         else:
             action, status = _("Start &working"), self._status.text()
-        self._show_folder_controls(is_started)
         relabel(self._open, action)
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(
@@ -179,6 +193,7 @@ class WorkspacePanel(QWidget):
             file.name.endswith(".py") for file in content.files.files
         )
         is_preferred = content.submission_type is SubmissionType.FILES and (is_started or has_code)
+        self._show_folder_controls(is_expanded=is_started or has_code or self._code.has_tests)
         is_primary = self._is_leading and is_preferred
         restyle(self._open, kind="primary" if is_primary and not is_started else "")
         restyle(self._submit, kind="primary" if is_primary else "")
@@ -191,23 +206,30 @@ class WorkspacePanel(QWidget):
         self._is_leading = is_leading
         self.update_status()
 
-    def _show_folder_controls(self, is_started: bool) -> None:
-        """A typed answer needs no folder, but the card still reports presence and raised hands."""
+    def _show_folder_controls(self, *, is_expanded: bool) -> None:
+        """Only programs need a folder. For other work, a link stands in for the button until it is used."""
         content = self.workspace.row.content
-        has_folder = (
-            is_started or content.submission_type is SubmissionType.FILES or content.files is not None
-        )
+        takes_files = content.submission_type is SubmissionType.FILES or content.files is not None
+        is_offered = takes_files and self._can_submit and not is_expanded
         for widget in (self._open, self._status, self._more):
-            widget.setVisible(has_folder)
-        self._title.setText(_("Workspace") if has_folder else _("In class"))
-        self._notice.setText(
-            _(
+            widget.setVisible(is_expanded)
+        self._offer.setVisible(is_offered)
+        self._title.setVisible(not is_offered)
+        self._title.setText(_("Workspace") if is_expanded else _("In class"))
+        self._notice.setText(self._privacy_notice(is_expanded=is_expanded))
+
+    def _privacy_notice(self, *, is_expanded: bool) -> str:
+        if self._code.has_tests:
+            return _(
                 "Course staff can see that you are here and how many tests you pass, and can collect these "
                 "files. They cannot see your screen."
             )
-            if has_folder
-            else _("Course staff can see that you are here. They cannot see your screen.")
-        )
+        if is_expanded:
+            return _(
+                "Course staff can see that you are here, and can collect these files. "
+                "They cannot see your screen."
+            )
+        return _("Course staff can see that you are here. They cannot see your screen.")
 
     async def read_files(self) -> dict[str, bytes]:
         """Return the files as they are on disk now, by relative POSIX path."""

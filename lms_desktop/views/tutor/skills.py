@@ -30,7 +30,6 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
-from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.lists import ListCard
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -38,7 +37,9 @@ T = TypeVar("T")
 StudentSkill = tuple[MemberRow, SkillMastery]
 
 
-def review_cards(context: PageContext, reviews: tuple[DueReview, ...]) -> list[QWidget]:
+def review_cards(
+    context: PageContext, reviews: tuple[DueReview, ...], course_icon: Callable[[str, int], QWidget]
+) -> list[QWidget]:
     """Return the dashboard's card with a row for each course that has skills due, and any warnings."""
 
     def build_row(review: DueReview) -> RowButton:
@@ -48,7 +49,7 @@ def review_cards(context: PageContext, reviews: tuple[DueReview, ...]) -> list[Q
             f"dashboard.review.{review.course}",
             ", ".join(review.skills),
             review.course_title,
-            leading=IconLabel("history", "accent", 22),
+            leading=course_icon("history", review.course),
             trailing=(pill(ngettext("{n} skill", "{n} skills", count).format(n=count), "accent"),),
             on_click=lambda: context.navigate(route),
         )

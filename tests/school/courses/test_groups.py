@@ -22,7 +22,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetRole, Role
 from lms_desktop.school.submissions import submission_status, submissions
 from lms_desktop.school.tutor import tutor
-from tests.school.world import ADMIN, START, Classroom, fake_encrypted_item, make_generation
+from tests.school.world import ADMIN, DAY, START, Classroom, fake_encrypted_item, make_generation
 
 
 class GroupedClassroom(Classroom):
@@ -55,7 +55,7 @@ def visible_students(school: GroupedClassroom, person: int) -> Iterator[list[str
         )
         school.world.add_thread(student, course)
     yield [row.name for row in submission_status.list_assignment_statuses(db, school.assignment, person)]
-    yield [row.name for row in submission_status.list_missing_submissions(db, person, START)]
+    yield [row.name for row in submission_status.list_missing_submissions(db, person, START + 5 * DAY)]
     yield [row.name for row in submission_status.list_course_progress(db, course, person)]
     yield sorted(row.name for row in discussions.list_threads(db, course, person))
     yield sorted(row.name for row in tutor.list_course_exchanges(db, course, person, 0))

@@ -55,13 +55,14 @@ def grant_extension(class_: Classroom, student: int, until: int) -> ExtensionPer
 def test_exempt_student_is_not_missing_or_counted(classroom: Classroom) -> None:
     db, granted = classroom.world.db, (exemption_for(classroom, classroom.ann),)
     assert [
-        row.name for row in submission_status.list_missing_submissions(db, classroom.instructor, DUE)
+        row.name for row in submission_status.list_missing_submissions(db, classroom.instructor, DUE + DAY)
     ] == ["Ann Lee", "Bo Chan"]
     row = status_of(classroom, classroom.ann, *granted)
     assert (row.exempt, row.is_outstanding) == (True, False)
     assert submission_status.list_outstanding_assignments(db, classroom.ann, START, granted) == []
     assert [
-        row.name for row in submission_status.list_missing_submissions(db, classroom.instructor, DUE, granted)
+        row.name
+        for row in submission_status.list_missing_submissions(db, classroom.instructor, DUE + DAY, granted)
     ] == ["Bo Chan"]
     ann, bo = submission_status.list_course_progress(db, classroom.course, classroom.instructor, granted)
     assert (ann.assignments, bo.assignments) == (0, 1)

@@ -120,7 +120,9 @@ def test_unknown_time_zone_does_not_break_queries(classroom: Classroom) -> None:
     assert deadlines.format_time_left(row.due, START, "Mars/Olympus_Mons") == "3 days left"
     assert [
         status.name
-        for status in submission_status.list_missing_submissions(world.db, classroom.instructor, START)
+        for status in submission_status.list_missing_submissions(
+            world.db, classroom.instructor, row.due + deadlines.DAY
+        )
     ] == ["Ann Lee", "Bo Chan"]
 
 

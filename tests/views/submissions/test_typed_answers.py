@@ -1,13 +1,16 @@
 """Typed answers are synced before they are submitted."""
 
 from msgspec.structs import replace
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
 from tests.e2e.lab import sign_in
 from tests.e2e.workspaces.test_workspaces import save
@@ -73,6 +76,28 @@ def test_typed_answer_reappears_when_access_is_restored(open_app: OpenApp) -> No
     zofia.run(Rewrapper(zofia.run(sign_in(school, "omar"))).run())
     zofia.wait_for_text("3 words")
     assert "cannot be opened yet" not in zofia.visible_text()
+
+
+def test_typed_answer_is_read_only_while_the_assignment_is_closed(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = start_typing(zofia)
+    past = now_ms() - DAY
+    edit(zofia, assignment, due=past, closes=past)
+    zofia.wait_for_text("This assignment is closed")
+    answer = zofia.find("submission.answer")
+    assert (answer.isReadOnly(), answer.toPlainText()) == (True, "Mars and Venus")
+    edit(zofia, assignment, closes=None)
+    zofia.find("submission.submit_answer")
+    assert not answer.isReadOnly()
+
+
+def test_essay_mentions_neither_tests_nor_folders(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    navigate(zofia, "assignment", publish(zofia))
+    zofia.wait_for_text("Course staff can see that you are here")
+    buttons = [button.text() for button in zofia.page.findChildren(QPushButton) if button.isVisible()]
+    shown = "\n".join([zofia.visible_text(zofia.page), *buttons]).lower()
+    assert [word for word in ("test", "folder", "python") if word in shown] == []
 
 
 def edit(actor: Actor, assignment: int, **changes: object) -> None:
