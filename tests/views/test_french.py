@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 
 import pytest
-from PySide6.QtWidgets import QAbstractButton, QComboBox, QLabel, QLineEdit, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop import i18n
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.common import ElidedLabel
 from lms_desktop.views.widgets.tables import PADDING, Table
 from tests.screens.attempts import capture_attempt
 from tests.screens.item_bank import item_bank_screens
@@ -18,6 +17,7 @@ from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.workspace import workspace_screens
 from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
+from tests.views.clipping import find_clipped_text
 from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
 from tests.views.test_accessibility import DIALOGS, MACHINE_BY_USER, first_course, reachable_routes
 from tests.views.test_screen_tour import Inspector, format_problems
@@ -30,24 +30,6 @@ TOLERANCE_PX = 2  # allows for rounding in font metrics
 @pytest.fixture(autouse=True)
 def _french(themed_app) -> None:
     i18n.set_language("fr")
-
-
-def find_clipped_text(root: QWidget) -> list[str]:
-    """Report visible text that does not fit its widget."""
-    problems = []
-    for widget in root.findChildren(QWidget):
-        if not widget.isVisible() or isinstance(widget, ElidedLabel | QComboBox | QLineEdit):
-            continue
-        if isinstance(widget, QAbstractButton) or (isinstance(widget, QLabel) and not widget.wordWrap()):
-            text = re.sub(r"&(?=\w)", "", widget.text())
-            needed = max(map(widget.fontMetrics().horizontalAdvance, text.split("\n")))
-            if needed > widget.width() + TOLERANCE_PX:
-                problems.append(f"{text!r}: {needed} in {widget.width()}")
-        elif isinstance(widget, QLabel):
-            needed = widget.heightForWidth(widget.width())
-            if needed > widget.height() + TOLERANCE_PX:
-                problems.append(f"{widget.text()!r}: {needed} in the height of {widget.height()}")
-    return problems
 
 
 def find_clipped_columns(root: QWidget) -> list[str]:

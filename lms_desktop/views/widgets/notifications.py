@@ -141,7 +141,7 @@ class Toast(StatusMessage):
         row = self.layout()  # Its buttons have no mnemonics, which would clash with those of the page.
         if message.action:
             row.addWidget(button(message.action.text, "toast.action", kind="link", on_click=self._run_action))
-        if message.is_persistent:
+        if message.is_problem:
             row.addWidget(button(_("Details"), "toast.details", kind="link", on_click=self._show_details))
         close = icon_button("close", "toast.close", _("Dismiss notification"), lambda: on_close(self))
         close.setFixedSize(MESSAGE_HEIGHT, MESSAGE_HEIGHT)
@@ -165,6 +165,7 @@ class Toast(StatusMessage):
 
     def _show_details(self) -> None:
         """Open the whole message above the toast, with a button that copies it."""
+        self._timer.stop()  # It stays until it is dismissed.
         parts = (self.message.text, self.message.hint, self.message.details)
         text = "\n".join(filter(None, parts))
         view = named(QPlainTextEdit(text), "toast.details_text", _("Details"))

@@ -171,6 +171,13 @@ def test_long_error_takes_two_lines_below_the_content(window: QWidget, run: Runn
     assert hint in find(window, "toast.details_text").toPlainText()
 
 
+def test_warning_with_a_long_list_can_be_read_in_full(window: QWidget) -> None:
+    rows = "\n".join(f"Student {number}: not enrolled" for number in range(30))
+    window.route.warning("30 grades were not imported.", hint=rows)
+    find(window, "toast.details").click()
+    assert rows in find(window, "toast.details_text").toPlainText()
+
+
 def test_duplicate_messages_are_shown_once(window: QWidget) -> None:
     for _ in range(3):
         window.route.error(NodeUnreachableError("It does not answer."))
