@@ -11,7 +11,9 @@ from PySide6.QtWidgets import QDialog, QWidget
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.offscreen import grab
 from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.school import WINDOW_SIZE
@@ -83,8 +85,11 @@ class Camera:
 
 
 def find_loaded_dialog(window: AppWindow, name: str) -> Dialog | None:
-    """Return the open dialog with this object name if it has no running tasks."""
+    """Return the open dialog with this object name if it has no running tasks and its formulas are drawn."""
     for dialog in window.findChildren(Dialog, name):
-        if dialog.isVisible() and not dialog.tasks.running:
+        loading = (
+            task for view in dialog.findChildren(RichTextView) for task in view.findChildren(LatestTask)
+        )
+        if dialog.isVisible() and not dialog.tasks.running and not any(task.is_running for task in loading):
             return dialog
     return None

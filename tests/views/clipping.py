@@ -24,7 +24,7 @@ from PySide6.QtWidgets import (
 
 from lms_desktop.views.widgets.common import ElidedLabel
 from lms_desktop.views.widgets.status_bar import TwoLineLabel
-from tests.views.accessibility import CLIP_TOLERANCE_PX, describe_clipping, walk_visible
+from tests.views.accessibility import CLIP_TOLERANCE_PX, apply_layouts, describe_clipping, walk_visible
 
 BUTTON_SLACK_PX = 6  # of a button's size hint, beyond its text and padding
 FIELD_PADDING_PX = 22  # on both sides of a line edit's text
@@ -32,6 +32,7 @@ FIELD_PADDING_PX = 22  # on both sides of a line edit's text
 
 def find_clipped_text(root: QWidget) -> list[str]:
     """Report the labels, buttons, tabs, fields and column headings that do not show all of their text."""
+    apply_layouts()
     problems = []
     for ancestry in walk_visible(root, [root]):
         widget = ancestry[-1]

@@ -39,13 +39,14 @@ from lms_desktop.views.widgets.common import (
     named,
     pill,
     relabel,
+    reserve_space,
     restyle,
     scroll_into_view,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.layouts import FlowLayout, keep_place
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 REQUEST_PREVIEW_LENGTH = 240
 MIN_RUBRIC_HEIGHT = 140  # pixels
@@ -150,8 +151,8 @@ class GradingForm(QWidget):
         self._rubric_area.setMinimumHeight(MIN_RUBRIC_HEIGHT)
         self._rubric_area.hide()
         self._save_status.setMinimumHeight(STATUS_HEIGHT)
-        keep_place(self._history)
-        keep_place(self.resubmit_button)
+        reserve_space(self._history)
+        reserve_space(self.resubmit_button)
         feedback_area = self._create_feedback_area()
         layout = vbox(
             self._name,

@@ -187,12 +187,5 @@ class ProseLayout(_BaseLayout):
         )
 
 
-def keep_place(widget: QWidget) -> None:
-    """Reserve a widget's space while it is hidden."""
-    policy = widget.sizePolicy()
-    policy.setRetainSizeWhenHidden(True)
-    widget.setSizePolicy(policy)
-
-
 def _max_height(items: list[QLayoutItem]) -> int:
     return max((item.sizeHint().height() for item in items), default=0)

@@ -14,8 +14,8 @@ from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import button, hbox, label, vbox, wrap_layout
-from lms_desktop.views.widgets.layouts import FlowLayout, keep_place
+from lms_desktop.views.widgets.common import button, hbox, label, reserve_space, vbox, wrap_layout
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.workspaces.collect_dialog import CollectDialog
 
@@ -116,7 +116,7 @@ class LiveClassPage(Page):
             "Press F9 to hide names and grades for the projector."
         )
         self._tests_hint = label(_("Test results are self-reported."), "small", wrap=True)
-        keep_place(self._clear)
+        reserve_space(self._clear)
         actions = FlowLayout(self._clear, self._lower, grade, self._collect)
         self.set_content(
             wrap_layout(

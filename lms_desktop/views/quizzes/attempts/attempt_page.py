@@ -215,12 +215,10 @@ class AttemptView(QStackedWidget):
         course = self.attempt.quiz.course
         self._instructions = ContentLabel(self._context, course, "attempt.instructions", _("Instructions"))
         self._instructions_card = Card(label(_("Instructions"), "section"), self._instructions, padding=20)
-        self._scroll = ScrollPage(
-            self._notice, self._safety, question, self._instructions_card, None, padding=0
-        )
+        self._scroll = ScrollPage(self._safety, question, self._instructions_card, None, padding=0)
         self._scroll.setMinimumHeight(MIN_QUESTION_HEIGHT)
         buttons = hbox(self._previous, None, self._check, self._next)
-        return wrap_layout(vbox(self._scroll, buttons, gap=12, stretch=0))
+        return wrap_layout(vbox(self._scroll, self._notice, buttons, gap=12, stretch=0))
 
     def show_instructions(self) -> None:
         """Show the page's instructions below the question, if there are any."""
