@@ -16,7 +16,7 @@ from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned, option_text
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
-from lms_desktop.views.widgets.common import Banner, clear_layout, vbox
+from lms_desktop.views.widgets.common import Banner, clear_layout, reserve_space, vbox
 from lms_desktop.views.widgets.screen_reader import announce
 
 
@@ -95,10 +95,7 @@ class ItemView(QWidget):
         """Hide the review of an answer that is being changed, but keep its space so that nothing moves."""
         self.answer.marked.emit(False)
         for index in range(self._review.count()):
-            widget = self._review.itemAt(index).widget()
-            policy = widget.sizePolicy()
-            policy.setRetainSizeWhenHidden(True)
-            widget.setSizePolicy(policy)
+            widget = reserve_space(self._review.itemAt(index).widget())
             widget.hide()
 
     def _result(self, review: ItemReview) -> tuple[str, str]:
