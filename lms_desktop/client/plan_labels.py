@@ -73,13 +73,25 @@ class PlanLabels:
             return self._section_details(item) if item.kind is ItemKind.SECTION else []
         if not item.record and item.draft is None:
             return [_("Try again when syncing has finished.")]
+        parts = [*self._content_details(item), *self._audience_details(item)]
+        if item.kind in (ItemKind.PAGE, ItemKind.FILE) and (status := self.index_statuses.get(item.record)):
+            parts += [_(_INDEX_STATES[status.state]), str(status.note)]
+        if isinstance(item.draft, Draft) and item.draft.row.conflicting:
+            parts.append(_("conflicts with another edit"))
+        return list(filter(None, parts))
+
+    def _content_details(self, item: PlanItem) -> list[str]:
         if item.solves:
             title, deadline = self.solved.get(item.solves, ("", None))
             kind = _("Solutions for “{title}”").format(title=title) if title else _("Solutions")
-            parts = [kind, format_last_deadline(deadline, self.zone)]
-        else:
-            parts = self._work_details(item) if item.is_coursework else [_describe_material(item.summary)]
-        course, count = self.plan.course, self.completions.get(item.record, 0)
+            return [kind, format_last_deadline(deadline, self.zone)]
+        return self._work_details(item) if item.is_coursework else [_describe_material(item.summary)]
+
+    def _audience_details(self, item: PlanItem) -> list[str]:
+        """Tell staff whom the item is for, and how many have done it."""
+        course = self.plan.course
+        count = self.completions.get(item.record, 0)
+        parts = []
         if course.teaches and item.summary.selected_only:
             parts.append(_("assigned to nobody") if item.needs_selection else _("for selected students"))
         if course.is_staff and course.students and item.record and not item.archived:
@@ -88,11 +100,7 @@ class PlanLabels:
                 if item.is_coursework
                 else _("Read by {read} of {students}").format(read=count, students=course.students)
             )
-        if item.kind in (ItemKind.PAGE, ItemKind.FILE) and (status := self.index_statuses.get(item.record)):
-            parts += [_(_INDEX_STATES[status.state]), str(status.note)]
-        if isinstance(item.draft, Draft) and item.draft.row.conflicting:
-            parts.append(_("conflicts with another edit"))
-        return list(filter(None, parts))
+        return parts
 
     def _work_details(self, item: PlanItem) -> list[str]:
         due = format_due(item.due, self.zone, now_ms())
@@ -103,11 +111,12 @@ class PlanLabels:
 
     def _section_details(self, section: PlanItem) -> list[str]:
         contents = self.plan.contents[section.plan_id]
-        done, total = count_progress(contents)
         if self.shows_progress:
+            done, total = count_progress(contents)
             return [format_progress(done, total)] if total else []
-        parts = [ngettext("{n} item", "{n} items", total).format(n=total)]
-        if drafts := sum(not item.record for item in contents):
+        items = [item for item in contents if not item.is_heading]
+        parts = [ngettext("{n} item", "{n} items", len(items)).format(n=len(items))]
+        if drafts := sum(not item.record for item in items):
             parts.append(ngettext("{n} draft", "{n} drafts", drafts).format(n=drafts))
         if not section.record and any(item.record and not item.archived for item in contents):
             parts.append(_("students see its published items"))

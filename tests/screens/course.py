@@ -133,7 +133,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
         ),
         "exemption-dialog": ExemptionDialog(window, context, card.assignment, lambda: None, exempt=True),
         "post-dialog": PostDialog(window, context, PostedItem(course, card.assignment, card.content.title)),
-        "schedule-dialog": ScheduleDialog(form, None),
+        "schedule-dialog": ScheduleDialog(form.publisher, None),
         "draft-dialog": form,
         "staff-dialog": StaffDialog(window, context, course, lambda: None),
         "group-dialog": GroupDialog(window, context, page, page.groups[0], lambda: None),

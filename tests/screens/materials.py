@@ -9,6 +9,8 @@ from PySide6.QtWidgets import QDialog
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import materials as api
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
@@ -18,7 +20,6 @@ from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
-    PageDialog,
 )
 from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
@@ -62,12 +63,16 @@ async def material_screens(camera: Camera, school: DemoSchool, window: AppWindow
         await camera.capture_dialog("materials-files-empty", window, empty)
         dialogs: dict[str, QDialog] = {
             "change": EditFilesDialog(window, context, course, rows["Maze project"], lambda: None),
-            "page": PageDialog(window, context, course, rows["Chase the mouse"], lambda: None),
             "link": LinkDialog(window, context, course, None, lambda: None),
             "section": SectionDialog(window, context, course, None, lambda: None),
         }
         for name, dialog in dialogs.items():
             await camera.capture_dialog(f"materials-{name}-dialog", window, dialog)
+        await camera.capture_page("new-page", window, Route("new_page", course, "New page", Placement()))
+        page = next(
+            item for item in (await load_plan(session, course)).items if item.title == "Chase the mouse"
+        )
+        await camera.capture_page("edit-page", window, Route("edit_page", course, "Edit page", page.plan_id))
         importing = CourseImportDialog(window, context, course)
         importing.read(pack(Path(folder) / "history.imscc", canvas_course()))
         await camera.capture_dialog("course-import", window, importing)

@@ -12,6 +12,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.views.coursework.page import CourseworkPage
+from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.support.small_school.quizzes import seed_quizzes
@@ -42,7 +43,7 @@ async def quiz_result_screens(camera: Camera, school: DemoSchool) -> None:
     page = current_page(window)
     assert isinstance(page, CourseworkPage)
     await _mark_essays(omar, quiz)
-    for tab, name in enumerate(("quiz-analysis", "quiz-scores"), 1):
+    for tab, name in ((Tab.RESULTS, "quiz-analysis"), (Tab.SETTINGS, "quiz-settings")):
         page.tabs.setCurrentIndex(tab)
         await wait_for_render(window)
         camera.capture(name, window)

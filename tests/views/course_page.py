@@ -4,9 +4,11 @@ from typing import Any
 
 from PySide6.QtWidgets import QMenu, QTabWidget
 
-from lms_desktop.client.courses.course import CourseDetails, load_course_details
+from lms_desktop.client.courses.course import CourseDetails, list_courses, load_course_details
+from lms_desktop.client.courses.placement import Placement
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.views.courses.course_page import TABS
+from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.actor import Actor
 from tests.views.barrier import wait_for_render
@@ -60,3 +62,18 @@ def row_of(actor: Actor, title: str) -> Any:
     actor.settle()
     (item,) = (item for item in actor.page.plan.items if item.title == title)
     return actor.page.list.view.reveal(item.plan_id)
+
+
+def open_new_page(actor: Actor) -> Any:
+    """Open the editor for a new page in the user's first course, and return it."""
+    course = actor.run(list_courses(actor.window.session))[0].course
+    actor.window.shell.navigate(Route("new_page", course, "New page", Placement()))
+    actor.settle()
+    return actor.page
+
+
+def edit_item(actor: Actor, title: str) -> Any:
+    """Choose Edit in the menu of a row of the plan, and return the page that is then shown."""
+    trigger_menu_item(actor, f"{row_of(actor, title).name}.more", "Edit")
+    actor.settle()
+    return actor.page

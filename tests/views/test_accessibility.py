@@ -31,7 +31,6 @@ from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
-    PageDialog,
 )
 from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
@@ -162,10 +161,9 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
     ),
     "link": ("omar", lambda a: LinkDialog(a.window, a.page.context, 1, None, lambda: None)),
     "section": ("omar", lambda a: SectionDialog(a.window, a.page.context, 1, None, lambda: None)),
-    "page": ("omar", lambda a: PageDialog(a.window, a.page.context, 1, None, lambda: None)),
     "later": (
         "omar",
-        lambda a: ScheduleDialog(LinkDialog(a.window, a.page.context, 1, None, lambda: None), None),
+        lambda a: ScheduleDialog(LinkDialog(a.window, a.page.context, 1, None, lambda: None).publisher, None),
     ),
     "group": ("omar", lambda a: GroupDialog(a.window, a.page.context, first_course(a), None, lambda: None)),
     "extension": (

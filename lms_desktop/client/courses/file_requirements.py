@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.code_tests import is_program
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import fold_name, portable_paths
@@ -54,6 +55,11 @@ FILE_TYPES = (
 _COUNT_PREFIX = re.compile(r"(\d{1,3}) ?[x×] (.+)")
 _ITEM = re.compile(r'(?:"[^"]*"|[^,])+')
 _EXTENSION = re.compile(r"(?!\.env\Z|\.\w{2,}rc\Z)(\.tar)?\.\w{1,5}")  # ".py", but not ".gitignore"
+
+
+def requires_code(requirements: Sequence[RequiredFile]) -> bool:
+    """Return whether the instructor asks for a file that the app can run."""
+    return any(is_program(name) for requirement in requirements for name in requirement.names)
 
 
 def format_requirements(requirements: Sequence[RequiredFile]) -> str:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path, PurePosixPath
 
@@ -12,6 +12,7 @@ from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import upload_unencrypted
 from lms_desktop.client.courses.placement import Placement, new_plan_id
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress
@@ -36,10 +37,16 @@ from lms_desktop.trust.receipts import MAX_FILES
 
 @dataclass(frozen=True, slots=True)
 class NewMaterial:
-    """A file or folder to be published as one material."""
+    """A file or folder to be published as one material. Its `plan_id` shows whether that has happened."""
 
     title: str
     files: tuple[CheckedFile, ...]
+    plan_id: int = field(default_factory=new_plan_id)
+
+    @property
+    def paths(self) -> frozenset[Path]:
+        """Where its files are on this computer."""
+        return frozenset(entry.path for entry in self.files)
 
     @property
     def size(self) -> int:
@@ -55,30 +62,59 @@ async def prepare_materials(
     Returns:
         One material per usable file or folder, and an error for each path that cannot be used.
     """
+    paths = list(dict.fromkeys(paths))
     folders = await asyncio.to_thread(lambda: [path for path in paths if path.is_dir()])
-    file_paths = [path for path in paths if path not in folders]
+    loose = [path for path in paths if path not in folders]
     materials: list[NewMaterial] = []
     errors: list[InvalidFileError] = []
-    batches = (file_paths[start : start + MAX_FILES] for start in range(0, len(file_paths), MAX_FILES))
-    for group in [*batches, *([folder] for folder in folders)]:
-        try:
-            inspected = await inspect_all(group)
-        except InvalidFileError as error:
-            errors.append(error)
-            continue
-        except InvalidInputError as error:  # The folder has no files, or too many.
-            advice = _("Compress the folder into a ZIP file, or select individual files.")
-            errors.append(InvalidFileError(error.message, location=group[0].name, hint=advice))
-            continue
-        errors += [entry for entry in inspected if isinstance(entry, InvalidFileError)]
-        files = [entry for entry in inspected if isinstance(entry, CheckedFile)]
-        if group[0] in folders:
-            relative = tuple(_relative_to(group[0].name, entry) for entry in files)
-            materials += [NewMaterial(title_from_file_name(group[0].name), relative)] if files else []
-            continue
-        errors += [file_problem_error("empty", entry.file.name) for entry in files if not entry.file.size]
+    for start in range(0, len(loose), MAX_FILES):
+        files, unusable = await _inspect(loose[start : start + MAX_FILES])
         materials += _one_per_file([entry for entry in files if entry.file.size])
+        errors += unusable
+        errors += [file_problem_error("empty", entry.file.name) for entry in files if not entry.file.size]
+    for folder in folders:
+        files, unusable = await _inspect([folder])
+        if files:
+            relative = tuple(_relative_to(folder.name, entry) for entry in files)
+            materials.append(NewMaterial(title_from_file_name(folder.name), relative))
+        errors += unusable
     return tuple(materials), tuple(errors)
+
+
+async def _inspect(paths: Sequence[Path]) -> tuple[list[CheckedFile], list[InvalidFileError]]:
+    """Return the usable files, and the errors of the others."""
+    try:
+        inspected = await inspect_all(paths)
+    except InvalidFileError as error:
+        return [], [error]
+    except InvalidInputError as error:  # The folder has no files, or too many.
+        advice = _("Compress the folder into a ZIP file, or select individual files.")
+        return [], [InvalidFileError(error.message, location=paths[0].name, hint=advice)]
+    files = [entry for entry in inspected if isinstance(entry, CheckedFile)]
+    errors = [entry for entry in inspected if isinstance(entry, InvalidFileError)]
+    return files, errors
+
+
+def add_to_selection(selection: Sequence[NewMaterial], new: NewMaterial) -> list[NewMaterial]:
+    """Return `selection` with `new`, so that no local file is in it twice.
+
+    Choosing the same files again takes their current contents and keeps the title. A folder replaces
+    those of its files that were chosen on their own.
+    """
+    result = list(selection)
+    for index, old in enumerate(selection):
+        if new.paths == old.paths:
+            result[index] = NewMaterial(old.title, new.files, old.plan_id)
+            return result
+        if new.paths < old.paths:
+            return result
+    return [old for old in selection if old.paths.isdisjoint(new.paths)] + [new]
+
+
+async def find_added(session: Session, *, course: int, materials: Sequence[NewMaterial]) -> set[int]:
+    """Return the plan IDs of those `materials` that an interrupted save has already added to the course."""
+    plan = await load_plan(session, course)
+    return {material.plan_id for material in materials if plan.find(material.plan_id)}
 
 
 def _one_per_file(files: Sequence[CheckedFile]) -> list[NewMaterial]:
@@ -118,7 +154,7 @@ async def publish(
     """Upload and publish several materials. Nothing is published if any file is unreadable.
 
     Args:
-        place: Where they go in the plan. The first gets its plan ID.
+        place: Where they go in the plan. Each keeps its own plan ID.
 
     Returns:
         The ids of the new materials, and the result of the writes.
@@ -145,7 +181,7 @@ async def publish(
         )
         done += material.size
         label = _("Material “{title}”").format(title=material.title)
-        plan_id = new_plan_id() if writes or place is None else place.plan_id
+        plan_id = material.plan_id
         content = Material(material.title, files)
         if place is not None:
             writes.append(

@@ -139,14 +139,14 @@ class AnnouncementDialog(PublishDialog):
             else _("Shown on the Dashboard of everyone in the school. Announcements are not private.")
         )
         self.add(form_field(_("&Title"), self.title), form_field(_("&Message"), self.text, audience_hint))
-        self.offer_other_courses()
-        FormAutosave(self, context, self.autosave_key)
+        self.add(*self.publisher.offer_other_courses())
+        FormAutosave(self, context, self.publisher.autosave_key)
 
     async def submit_form(self) -> None:
         title, session, old = self.require_text(self.title, _("a title")), self.session, self._item
         content = replace(self._initial, title=title, text=self.text.value())
         if not isinstance(old, AnnouncementRow) and self.course:
-            await self.publish_or_save(content)
+            await self.publisher.publish_or_save(content)
         elif not isinstance(old, AnnouncementRow):
             sent = await api.publish(session, course=0, content=content)
             undo_message = _("“{title}” unpublished").format(title=title)

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from msgspec.structs import replace
+from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import (
     QCheckBox,
     QSpinBox,
     QWidget,
 )
 
+from lms_desktop.client.cohorts.cohorts import link_cohort, titles_by_member
 from lms_desktop.client.courses import copy as copy_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
@@ -22,12 +24,14 @@ from lms_desktop.client.people.roster.importer import preview_students
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
+from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course, CourseRow, GroupRow
 from lms_desktop.views.courses.form_dialog import FormDialog, format_save_label
 from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.check_list import CheckList
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import DropDown, RecoveryKeyEdit
 from lms_desktop.views.widgets.icons import icon
@@ -88,8 +92,53 @@ class CourseDialog(FormDialog):
             )
 
 
+class _CohortPicker(CheckList):
+    """The school's classes. Those that are already in `course` cannot be ticked."""
+
+    input_changed = Signal()
+
+    def __init__(self, course: int) -> None:
+        super().__init__("enrol_dialog.classes", _("Classes"))
+        self._course = course
+        self._cohorts: Sequence[CohortRow] = ()
+        self.itemChanged.connect(self.input_changed)
+
+    def set_cohorts(self, cohorts: Sequence[CohortRow]) -> None:
+        self._cohorts = cohorts
+        self.set_choices({cohort.cohort: self._describe(cohort) for cohort in cohorts}, ())
+        for row, cohort in enumerate(cohorts):
+            if self._course in cohort.courses:
+                self.item(row).setFlags(Qt.ItemFlag.NoItemFlags)
+
+    def _describe(self, cohort: CohortRow) -> str:
+        count = len(cohort.members)
+        size = ngettext("{n} member", "{n} members", count).format(n=count)
+        note = _("already enrolled") if self._course in cohort.courses else size
+        return f"{cohort.title}  ·  {note}"
+
+    def filter(self, text: str) -> None:
+        """Show only the classes whose name contains `text`."""
+        for row, cohort in enumerate(self._cohorts):
+            self.setRowHidden(row, text.strip().casefold() not in cohort.title.casefold())
+
+    def selected_members(self) -> set[int]:
+        """Return the IDs of everyone in the ticked classes."""
+        checked = self.checked()
+        return {person for cohort in self._cohorts if cohort.cohort in checked for person in cohort.members}
+
+    def input_text(self) -> str:
+        return " ".join(map(str, self.checked()))
+
+    def restore_input(self, text: str) -> None:
+        for row, cohort in enumerate(self._cohorts):
+            if str(cohort.cohort) in text.split() and self._course not in cohort.courses:
+                self.item(row).setCheckState(Qt.CheckState.Checked)
+
+
 class EnrolDialog(FormDialog):
-    """Selects students to enrol in a course."""
+    """Selects classes and single students to enrol in a course. One search box finds both."""
+
+    WIDTH = 760
 
     def __init__(
         self, parent: QWidget, context: PageContext, course: int, on_done: Callable[[], None]
@@ -101,7 +150,18 @@ class EnrolDialog(FormDialog):
             _("Students not enrolled in this course"),
             _("All students are already enrolled."),
         )
+        self._available: frozenset[int] = frozenset()
         self.choices.changed.connect(self._on_selection_changed)
+        self.choices.list.setMinimumHeight(280)
+        self.cohorts = _CohortPicker(course)
+        self.cohorts.input_changed.connect(self._on_selection_changed)
+        search = self.choices.search
+        search.setPlaceholderText(_("Search by name, username or class"))
+        search.setAccessibleName(search.placeholderText())
+        search.textChanged.connect(self.cohorts.filter)
+        hint = label(_("Enrolment follows the class when students join or leave it."), "small", wrap=True)
+        self._cohort_column = wrap_layout(vbox(label(_("Classes"), "strong"), self.cohorts, hint, gap=4))
+        self._cohort_column.setMaximumWidth(240)
         self._roster_button = button(
             _("&Import roster ..."),
             "enrol_dialog.roster",
@@ -109,7 +169,13 @@ class EnrolDialog(FormDialog):
             on_click=lambda: choose_roster_file(self, self._on_roster_chosen),
         )
         self._roster_notice = Banner()
-        self.add(self.choices, hbox(self._roster_button, None), self._roster_notice)
+        students = wrap_layout(vbox(label(_("Students"), "strong"), self.choices, gap=4))
+        self.add(
+            search,
+            hbox(self._cohort_column, students, gap=16, stretch=1),
+            hbox(self._roster_button, None),
+            self._roster_notice,
+        )
         self.submit_button.setEnabled(False)
         self.tasks.start(self._load())
         FormAutosave(self, context, str(course))
@@ -141,23 +207,37 @@ class EnrolDialog(FormDialog):
     async def _load(self) -> None:
         available = await courses_api.list_students(self.session, course=self._course)
         members = await courses_api.list_students(self.session, course=self._course, enrolled=True)
-        note = _("already enrolled")  # Listed too, so that a pasted name does not match someone else.
-        self.choices.set_choices(
-            [PersonChoice(student.person, student.name, student.username) for student in available]
-            + [
-                PersonChoice(student.person, student.name, student.username, note, enabled=False)
-                for student in members
-            ]
-        )
+        cohorts = await self.session.query(list_cohorts)
+        titles = titles_by_member(cohorts)
+        self._available = frozenset(student.person for student in available)
+        self.cohorts.set_cohorts(cohorts)
+        self.cohorts.filter(self.choices.search.text())
+        self._cohort_column.setVisible(bool(cohorts))
+        choices = []
+        for student in (*available, *members):  # with members, a pasted name cannot match someone else
+            is_available = student.person in self._available
+            notes = titles[student.person] + ([] if is_available else [_("already enrolled")])
+            choices.append(
+                PersonChoice(
+                    student.person, student.name, student.username, ", ".join(notes), enabled=is_available
+                )
+            )
+        self.choices.set_choices(choices)
 
     def _on_selection_changed(self) -> None:
-        count = len(self.choices.selected_people())
-        self.submit_button.setEnabled(count > 0)
+        through_cohorts = self.cohorts.selected_members() & self._available
+        count = len(through_cohorts.union(self.choices.selected_people()))
+        self.submit_button.setEnabled(count > 0 or bool(self.cohorts.checked()))
         text = ngettext("&Enrol {n} student", "&Enrol {n} students", count).format(n=count)
         relabel(self.submit_button, text if count else _("&Enrol"))
 
     async def submit_form(self) -> None:
-        await courses_api.enrol(self.session, course=self._course, students=self.choices.selected_people())
+        for cohort in self.cohorts.checked():
+            await link_cohort(self.session, course=self._course, cohort=cohort)
+        through_cohorts = self.cohorts.selected_members()
+        students = tuple(person for person in self.choices.selected_people() if person not in through_cohorts)
+        if students:
+            await courses_api.enrol(self.session, course=self._course, students=students)
 
 
 class StaffDialog(FormDialog):

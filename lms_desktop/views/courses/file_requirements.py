@@ -43,7 +43,7 @@ class FileRequirementFields(QWidget):
         self.files = line_edit(
             name, _("Required files"), api.format_requirements(old.required_files), MAX_REQUIREMENTS_LENGTH
         )
-        self.files.setPlaceholderText(_("Optional, e.g. Makefile, css/style.css, *.sb3"))
+        self.files.setPlaceholderText(_("Optional, e.g. PDF or report.docx"))
         self.add_button = menu_button(
             f"{name}.add",
             _("File t&ypes"),
@@ -54,7 +54,9 @@ class FileRequirementFields(QWidget):
                     _(file_type.label),
                     lambda file_type=file_type: self._add_file_type(file_type),
                 )
-                for number, file_type in enumerate(api.FILE_TYPES)
+                for number, file_type in sorted(
+                    enumerate(api.FILE_TYPES), key=lambda entry: _(entry[1].label)
+                )
             ],
         )
         self.restrict = named(
@@ -76,7 +78,8 @@ class FileRequirementFields(QWidget):
             vbox(
                 files,
                 self._exact_name_hint,
-                hbox(self.restrict, None, limit, self.max_size),
+                self.restrict,
+                hbox(limit, self.max_size, None),
                 self._storage_hint,
                 gap=8,
             )

@@ -122,7 +122,7 @@ class FilesField(QWidget):
 
     Attributes:
         existing: The stored attachments, or None once they are replaced or removed.
-        paths: Newly selected files and folders. Empty while `existing` is set.
+        paths: Newly selected files and folders, which accumulate. Empty while `existing` is set.
     """
 
     input_changed = Signal()
@@ -135,6 +135,7 @@ class FilesField(QWidget):
         self.setAcceptDrops(True)
         self._dialog = dialog
         self._warnings = Banner()
+        self._stored = existing
         self.existing = existing
         self.paths: tuple[Path, ...] = ()
         self._names = label("", "muted", wrap=True)
@@ -143,15 +144,15 @@ class FilesField(QWidget):
             f"{object_name}.choose",
             icon_name="file",
             accessible_name=accessible_name,
-            on_click=lambda: choose_files(self, _("Choose files"), _("All files (*)"), self.set_paths),
+            on_click=lambda: choose_files(self, _("Choose files"), _("All files (*)"), self.add_paths),
         )
-        self._clear_button = icon_button(
-            "close", f"{object_name}.drop", _("Remove files"), lambda: self.set_paths(())
-        )
+        self._clear_button = icon_button("close", f"{object_name}.drop", _("Remove files"), self._remove)
+        self._replaced = label("", "small", wrap=True)
         self._skipped = label(_(SKIPPED_FOLDERS_NOTICE), "small", wrap=True)
         self.setLayout(
             vbox(
                 hbox(self.choose, self._names, self._clear_button, stretch=1),
+                self._replaced,
                 self._skipped,
                 self._warnings,
                 gap=4,
@@ -161,7 +162,21 @@ class FilesField(QWidget):
 
     def set_paths(self, paths: tuple[Path, ...]) -> None:
         """Replace all attachments with these files and folders."""
-        self.existing, self.paths = None, paths
+        self.existing = None
+        self.paths = paths
+        self._on_changed()
+
+    def add_paths(self, paths: tuple[Path, ...]) -> None:
+        """Add files and folders to those that were chosen before, each only once."""
+        self.set_paths(tuple(dict.fromkeys((*self.paths, *paths))))
+
+    def _remove(self) -> None:
+        """Remove the chosen files, which brings back the stored ones. If none are chosen, remove those."""
+        self.existing = self._stored if self.paths else None
+        self.paths = ()
+        self._on_changed()
+
+    def _on_changed(self) -> None:
         self._update_summary()
         self.input_changed.emit()
         self._warnings.set_message("")
@@ -182,8 +197,12 @@ class FilesField(QWidget):
     def _update_summary(self) -> None:
         selected = summarize_names([path.name for path in self.paths])
         summary = format_file_set(self.existing) if self.existing is not None else selected
-        self._names.setText(summary or _("None (optional)"))
+        self._names.setText(summary or _("No attachments"))
         self._clear_button.setVisible(bool(summary))
+        is_replacing = bool(self.paths) and self._stored is not None
+        if is_replacing:
+            self._replaced.setText(_("Replaces {files}").format(files=format_file_set(self._stored)))
+        self._replaced.setVisible(is_replacing)
         self._skipped.setVisible(any(path.is_dir() for path in self.paths))
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
@@ -192,7 +211,7 @@ class FilesField(QWidget):
 
     def dropEvent(self, event: QDropEvent) -> None:
         event.acceptProposedAction()
-        self.set_paths(dropped_paths(event))
+        self.add_paths(dropped_paths(event))
 
 
 def notify_published(

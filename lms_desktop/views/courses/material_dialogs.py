@@ -1,9 +1,11 @@
-"""Dialogs for adding and editing materials (files, links and pages)."""
+"""Dialogs for adding and editing materials (files and links)."""
 
 from __future__ import annotations
 
+import asyncio
 import dataclasses
-from collections.abc import Callable, Sequence
+import os
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -11,6 +13,7 @@ import msgspec
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
+from shiboken6 import isValid
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
@@ -27,11 +30,12 @@ from lms_desktop.client.files.preflight import (
 )
 from lms_desktop.client.formatting import format_size
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
 from lms_desktop.text.subtitles import is_subtitle
 from lms_desktop.views.courses.form_dialog import FilesField, format_unpublished_message, notify_published
-from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
+from lms_desktop.views.courses.publishing import PublishDialog, Publisher, format_release_warning
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -58,7 +62,10 @@ ALL_FILES_FILTER = N_("All files (*)")
 
 
 class MaterialFilesDialog(PublishDialog):
-    """Uploads files and folders, each as a separate material."""
+    """Uploads files and folders, each as a separate material.
+
+    Every chosen file stays in the dialog, and so in its autosave, exactly until it is saved or removed.
+    """
 
     WIDTH = 620
     input_changed = Signal()
@@ -73,6 +80,11 @@ class MaterialFilesDialog(PublishDialog):
         super().__init__(parent, context, "material_dialog", _("Add files"), (course, None), on_done)
         self._materials: list[api.NewMaterial] = []
         self._titles: list[QLineEdit] = []
+        self._unchecked: list[Path] = []
+        self._errors: list[InvalidFileError] = []
+        self._check_count = 0  # running or waiting for their turn
+        self._is_saving = False
+        self._turn = asyncio.Lock()
         drop = DropZone(
             "material_dialog.file",
             _("Drop files or folders here"),
@@ -98,7 +110,8 @@ class MaterialFilesDialog(PublishDialog):
         self._progress_bar.setAccessibleName(_("Upload"))
         self._progress_bar.hide()
         hint = label(_("Each file or folder is added as a separate item."), "small")
-        self.solutions = SolutionsField(self, course, None)
+        self.solutions = SolutionsField(self.publisher, None)
+        self._inputs = (drop, folder, self._list, self.solutions)
         self.add(
             drop,
             hbox(folder, hint, None),
@@ -108,45 +121,90 @@ class MaterialFilesDialog(PublishDialog):
             self.solutions,
         )
         self.add_status(self._progress_bar)
-        self.submit_button.setEnabled(False)
-        FormAutosave(self, context, self.autosave_key)
+        self._update_buttons()
+        self._autosave = FormAutosave(self, context, self.publisher.autosave_key)
 
     def input_text(self) -> str:
-        """Return the chosen files and their titles as JSON."""
-        return msgspec.json.encode(self._current_materials()).decode()
+        """Return the listed materials, and the paths that are still being checked, as JSON."""
+        return msgspec.json.encode([*self._current_materials(), *map(os.fsencode, self._unchecked)]).decode()
 
     def restore_input(self, text: str) -> None:
         """List the files from `input_text`, and check them again: they may have changed since."""
-        self._materials = msgspec.json.decode(text, type=list[api.NewMaterial])
-        self._rebuild_rows()
-        self.tasks.start(self._recheck(), busy=self.submit_button, on_error=self.show_error)
-
-    async def _recheck(self) -> None:
-        current = {}
-        for material in tuple(self._materials):
-            current[material.files] = await recheck(material.files)
-        self._materials = [
-            dataclasses.replace(material, files=current.get(material.files, material.files))
-            for material in self._current_materials()
-        ]
-        self._rebuild_rows()
+        entries = msgspec.json.decode(text, type=list[api.NewMaterial | bytes])
+        self._unchecked = [Path(os.fsdecode(entry)) for entry in entries if isinstance(entry, bytes)]
+        self._show_materials([entry for entry in entries if isinstance(entry, api.NewMaterial)])
+        self._start_check(partial(self._recheck, tuple(self._unchecked)))
 
     def _choose_folder(self) -> None:
         choose_folder(self, _("Choose a folder"), lambda path: self.add_paths((path,)))
 
     def add_paths(self, paths: Sequence[Path]) -> None:
         """Validate files and folders in the background and add them to the list."""
+        self._start_check(partial(self._add, paths))
+
+    def _start_check(self, check: Callable[[], Awaitable[None]]) -> None:
+        """Run a check beside any others. Nothing can be saved until all have finished."""
+
+        async def run() -> None:
+            try:
+                await check()
+            finally:
+                self._check_count -= 1
+                if isValid(self):
+                    self._update_buttons()
+            if not self._check_count:
+                tone = "warning" if self._materials else "danger"
+                self.error_banner.set_message(_format_errors(self._errors), tone)
+                self._errors = []
+
+        self._check_count += 1
+        self._update_buttons()
         self.error_banner.set_message(_("Checking files ..."), "accent")
-        self.tasks.start(self._inspect(paths), key="inspect", on_error=self.show_error)
+        self.tasks.start(run(), on_error=self.show_error)
+
+    async def _add(self, paths: Sequence[Path]) -> None:
+        await asyncio.wait([self._autosave.restoring])  # New input would replace the earlier files.
+        self._unchecked += paths
+        self.input_changed.emit()
+        async with self._turn:
+            await self._inspect(paths)
+
+    async def _recheck(self, unchecked: Sequence[Path]) -> None:
+        async with self._turn:
+            await self._forget_added()
+            current = {}
+            for material in tuple(self._materials):
+                try:
+                    current[material.plan_id] = await recheck(material.files)
+                except InvalidFileError as error:
+                    self._errors.append(error)
+            self._show_materials(
+                [
+                    dataclasses.replace(material, files=current.get(material.plan_id, material.files))
+                    for material in self._current_materials()
+                ]
+            )
+            await self._inspect(unchecked)
 
     async def _inspect(self, paths: Sequence[Path]) -> None:
-        materials, errors = await api.prepare_materials(paths)
-        first = len(self._materials)
-        self._materials = [*self._current_materials(), *materials]
-        self.error_banner.set_message(_format_errors(errors), "warning" if self._materials else "danger")
-        self._rebuild_rows()
-        if materials:
+        new_materials, errors = await api.prepare_materials(paths)
+        self._errors += errors
+        for path in paths:
+            self._unchecked.remove(path)
+        materials = self._current_materials()
+        first = len(materials)
+        for material in new_materials:
+            place = self.publisher.place  # The plan will focus the item that gets its first ID.
+            self.publisher.place = place.for_another_item()
+            materials = api.add_to_selection(materials, dataclasses.replace(material, plan_id=place.plan_id))
+        self._show_materials(materials)
+        if first < len(materials):
             self._titles[first].setFocus()
+
+    def _update_buttons(self) -> None:
+        is_busy = bool(self._check_count) or self._is_saving
+        for widget in (self.submit_button, *self.publisher.buttons):
+            widget.setEnabled(bool(self._materials) and not is_busy)
 
     def _current_materials(self) -> list[api.NewMaterial]:
         """Return the listed materials with their edited titles."""
@@ -155,7 +213,8 @@ class MaterialFilesDialog(PublishDialog):
             for material, title in zip(self._materials, self._titles, strict=True)
         ]
 
-    def _rebuild_rows(self) -> None:
+    def _show_materials(self, materials: list[api.NewMaterial]) -> None:
+        self._materials = materials
         clear_layout(self._rows)
         self._titles = []
         for number, material in enumerate(self._materials, 1):
@@ -172,7 +231,7 @@ class MaterialFilesDialog(PublishDialog):
                 "close",
                 f"material_dialog.remove.{number}",
                 _("Remove {name}").format(name=name),
-                partial(self._remove, number - 1),
+                partial(self._remove, {material.plan_id}),
             )
             size_label = label(size, "small")
             size_label.setMinimumWidth(SIZE_LABEL_WIDTH)
@@ -180,7 +239,12 @@ class MaterialFilesDialog(PublishDialog):
             self.setTabOrder(remove_button, self.solutions.assignment)
             self.setTabOrder(self.solutions.assignment, self.solutions.allow_tutor)
         self._list.setVisible(bool(self._materials))
-        self.submit_button.setEnabled(bool(self._materials))
+        self._update_buttons()
+        self._update_notes()
+        self.input_changed.emit()
+        self.fit_to_content()
+
+    def _update_notes(self) -> None:
         files = [file for material in self._materials for file in material.files]
         self._warnings.set_message(describe_warnings(files), "warning")
         notes = [describe_renames(files)]
@@ -192,13 +256,14 @@ class MaterialFilesDialog(PublishDialog):
             notes.append(copies.format(size=format_size(total_bytes)))
         self._note.setText("\n".join(filter(None, notes)))
         self._note.setVisible(bool(self._note.text()))
-        self.input_changed.emit()
-        self.fit_to_content()
 
-    def _remove(self, index: int) -> None:
-        self._materials = self._current_materials()
-        del self._materials[index]
-        self._rebuild_rows()
+    def _remove(self, plan_ids: Collection[int]) -> None:
+        if plan_ids:
+            self._show_materials([item for item in self._current_materials() if item.plan_id not in plan_ids])
+
+    async def _forget_added(self) -> None:
+        """A save that was interrupted may have gone through."""
+        self._remove(await api.find_added(self.session, course=self.course, materials=self._materials))
 
     def _on_progress(self, done: int, total: int) -> None:
         self._progress_bar.show()
@@ -208,21 +273,50 @@ class MaterialFilesDialog(PublishDialog):
     async def submit_form(self) -> None:
         for title in self._titles:
             self.require_text(title, _("a title"))
-        session, materials = self.session, self._current_materials()
-        if self.is_saving_draft:
-            for material in materials:
+        self._set_saving(True)
+        try:
+            await self._forget_added()
+            if self.publisher.is_saving_draft:
+                await self._save_drafts()
+            elif self._materials:
+                await self._publish()
+        finally:
+            if isValid(self):
+                self._set_saving(False)
+
+    def _set_saving(self, is_saving: bool) -> None:
+        """A file that is dropped during a save would be lost when the dialog closes."""
+        self._is_saving = is_saving
+        for widget in self._inputs:
+            widget.setEnabled(not is_saving)
+        self._update_buttons()
+        self._progress_bar.hide()
+
+    async def _save_drafts(self) -> None:
+        place = self.publisher.place
+        try:
+            for material in self._current_materials():
+                self.publisher.place = dataclasses.replace(place, plan_id=material.plan_id)
                 content = Material(material.title, solutions=self.solutions.value)
-                await self.publish_or_save(content, material.files, self._on_progress)
-                self.place = self.place.for_another_item()
-            return
+                await self.publisher.publish_or_save(content, material.files, self._on_progress)
+                self._remove({material.plan_id})
+        finally:
+            self.publisher.place = place
+
+    async def _publish(self) -> None:
+        session = self.session
+        materials = self._current_materials()
         numbers, batch = await api.publish(
             session,
             course=self.course,
             materials=materials,
-            place=self.place,
+            place=self.publisher.place,
             on_progress=self._on_progress,
         )
         if batch.rejected:
+            rejected = {sent.record_id for sent in batch.sent if sent.item.state is ItemState.REJECTED}
+            pairs = zip(materials, numbers, strict=True)
+            self._remove({material.plan_id for material, number in pairs if number not in rejected})
             name, reason = batch.rejected[0]
             raise InvalidInputError(reason, location=name)
         titles = summarize_names([material.title for material in materials])
@@ -256,7 +350,7 @@ class EditFilesDialog(PublishDialog):
         )
         self.files = FilesField(self, "material_dialog.file", _("Attachments"), old.content.files)
         hint = _("New files replace the current ones. Earlier files remain in the version history.")
-        self.solutions = SolutionsField(self, course, old.content.solutions)
+        self.solutions = SolutionsField(self.publisher, old.content.solutions)
         self.text = ContentEditor(
             context, course, "material_dialog.text", _("Description"), old.content.text, lines=2
         )
@@ -266,7 +360,7 @@ class EditFilesDialog(PublishDialog):
             form_field(_("Description"), self.text),
             self.solutions,
         )
-        FormAutosave(self, context, self.autosave_key)
+        FormAutosave(self, context, self.publisher.autosave_key)
 
     async def submit_form(self) -> None:
         old, title = self._old, self.require_text(self.title, _("a title"))
@@ -276,7 +370,7 @@ class EditFilesDialog(PublishDialog):
         content = replace(
             old.content, title=title, text=self.text.value(), files=self.files.existing, solutions=solutions
         )
-        await save_material(self, old, content, self.files.paths)
+        await save_material(self.publisher, old, content, self.files.paths)
 
 
 class LinkDialog(PublishDialog):
@@ -300,7 +394,7 @@ class LinkDialog(PublishDialog):
         self.link.setPlaceholderText("https://scratch.mit.edu")
         self.title = line_edit("link_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         hint = _("Students see the address before it opens in their browser.")
-        self.solutions = SolutionsField(self, course, initial.solutions)
+        self.solutions = SolutionsField(self.publisher, initial.solutions)
         self.text = ContentEditor(
             context, course, "link_dialog.text", _("Description"), initial.text, lines=2
         )
@@ -310,7 +404,7 @@ class LinkDialog(PublishDialog):
             form_field(_("Description"), self.text),
             self.solutions,
         )
-        FormAutosave(self, context, self.autosave_key)
+        FormAutosave(self, context, self.publisher.autosave_key)
 
     async def submit_form(self) -> None:
         link = self.require_text(self.link, _("a web address"))
@@ -323,31 +417,35 @@ class LinkDialog(PublishDialog):
             text=self.text.value(),
             solutions=self.solutions.value,
         )
-        await save_material(self, self._old, content)
+        await save_material(self.publisher, self._old, content)
 
 
 async def save_material(
-    dialog: PublishDialog,
+    publisher: Publisher,
     old: MaterialRow | Draft[Material] | None,
     content: Material,
     paths: Sequence[Path] = (),
 ) -> None:
-    """Edit `old` if it is published. Otherwise publish, schedule or draft it as the dialog specifies.
+    """Edit `old` if it is published. Otherwise publish, schedule or draft it as the form specifies.
 
     Args:
         paths: If not empty, these files replace the attachments.
     """
     if isinstance(old, MaterialRow):
         await courses_api.edit_material(
-            dialog.session, material=old.material, replaces=old.revision, content=content, paths=paths
+            publisher.context.session,
+            material=old.material,
+            replaces=old.revision,
+            content=content,
+            paths=paths,
         )
-        if dialog.release_warning:
-            dialog.messages.warning(
+        if publisher.release_warning:
+            publisher.context.messages.warning(
                 _("“{title}” saved as a draft").format(title=content.title),
                 hint=_("The published version is archived. Students may already have read it."),
             )
     else:
-        await dialog.publish_or_save(content, await drafts_api.validate_files(paths))
+        await publisher.publish_or_save(content, await drafts_api.validate_files(paths))
 
 
 def _format_errors(errors: Sequence[InvalidFileError]) -> str:
@@ -361,56 +459,23 @@ def _format_errors(errors: Sequence[InvalidFileError]) -> str:
     return "\n".join(lines)
 
 
-class PageDialog(PublishDialog):
-    """Creates or edits a page."""
-
-    WIDTH = 860
-
-    def __init__(
-        self,
-        parent: QWidget,
-        context: PageContext,
-        course: int,
-        old: MaterialRow | Draft[Material] | None,
-        on_done: Callable[[], None],
-    ) -> None:
-        title = _("Edit page") if old else _("New page")
-        super().__init__(parent, context, "page_dialog", title, (course, old), on_done)
-        self._old = old
-        self._initial = initial = old.content if old else Material("")
-        self.title = line_edit("page_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
-        self.text = ContentEditor(
-            context, course, "page_dialog.text", _("Page content"), initial.text, lines=15
-        )
-        self.solutions = SolutionsField(self, course, initial.solutions)
-        self.add(form_field(_("&Title"), self.title), self.text, self.solutions)
-        self.offer_other_courses()
-        FormAutosave(self, context, self.autosave_key)
-
-    async def submit_form(self) -> None:
-        title, text = self.require_text(self.title, _("a title")), self.text.value()
-        if not text:
-            self.text.setFocus()
-            raise InvalidInputError(_("Enter the page content."))
-        await save_material(
-            self, self._old, replace(self._initial, title=title, text=text, solutions=self.solutions.value)
-        )
-
-
 class SolutionsField(QWidget):
-    """Marks a material as an assignment's solutions, and sets whether the tutor may quote them."""
+    """Marks a material as an assignment's solutions, and sets whether the tutor may quote them.
+
+    It is hidden in a course without assignments.
+    """
 
     input_changed = Signal()
 
-    def __init__(self, dialog: PublishDialog, course: int, initial: Solutions | None) -> None:
+    def __init__(self, publisher: Publisher, initial: Solutions | None) -> None:
         super().__init__()
-        name = dialog.objectName()
+        name = publisher.name
         self.setObjectName(f"{name}.solutions_field")
-        self._dialog = dialog
-        self._course = course
+        self._publisher = publisher
         self._initial = initial
         self._deadlines: dict[int, int] = {}
         self.assignment = DropDown(f"{name}.solutions", _("Assignment these solutions are for"))
+        self.assignment.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
         self.assignment.addItem(_("None"), None)
         self.allow_tutor = named(
             QCheckBox(_("Let the tutor &quote them now")),
@@ -428,7 +493,7 @@ class SolutionsField(QWidget):
         self.assignment.currentIndexChanged.connect(self.input_changed)
         self.allow_tutor.toggled.connect(self.input_changed)
         self._update_state()
-        dialog.tasks.start(self._load(), on_error=dialog.show_error)
+        publisher.form.tasks.start(self._load(), on_error=publisher.form.show_error)
 
     @property
     def value(self) -> Solutions | None:
@@ -453,23 +518,26 @@ class SolutionsField(QWidget):
         )
 
     async def _load(self) -> None:
-        course = await courses_api.load_course_details(self._dialog.session, course=self._course)
+        session = self._publisher.context.session
+        course = await courses_api.load_course_details(session, course=self._publisher.course)
         titles = get_assignment_titles(course.assignments, course.drafts)
         for solutions in filter(None, (self._initial, self.value)):
             titles.setdefault(solutions.assignment, _("Deleted assignment"))
         self._deadlines = course.last_deadlines
         self.assignment.replace_items((title, number) for number, title in titles.items())
+        self.setVisible(bool(titles))
         self._update_state()
 
     def _update_state(self) -> None:
-        dialog, value, initial = self._dialog, self.value, self._initial
+        publisher = self._publisher
+        value = self.value
+        initial = self._initial
         is_released = bool(
-            value and initial and dialog.draft is None and value.assignment == initial.assignment
+            value and initial and publisher.draft is None and value.assignment == initial.assignment
         )
         warning = ""
         if value is not None and not is_released:
-            warning = format_release_warning(self._deadlines.get(value.assignment), dialog.context.zone)
-        dialog.set_release_warning(warning)
+            warning = format_release_warning(self._deadlines.get(value.assignment), publisher.context.zone)
+        publisher.set_release_warning(warning)
         self.allow_tutor.setVisible(is_released)
         self._hint.setVisible(bool(warning))
-        self._dialog.fit_if_visible()

@@ -25,6 +25,7 @@ from lms_desktop.views.widgets.common import (
     attach_menu,
     button,
     escape_mnemonics,
+    hbox,
     relabel,
     vbox,
     wrap_layout,
@@ -32,6 +33,8 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
+
+GROUP_COLUMN = 3
 
 
 class CoursePeoplePage(Page):
@@ -91,13 +94,13 @@ class CoursePeoplePage(Page):
             widget.setEnabled(False)
         self.table.row_selected.connect(self._on_selection_changed)
         actions = FlowLayout(
+            wrap_layout(hbox(self.reinvite_button, self.unenrol)),
             self.invitations_button,
-            self.reinvite_button,
-            self.unenrol,
             self.groups,
             self.staff,
             self.classes,
             self.enrol,
+            first_at_left=True,
         )
         self.set_content(wrap_layout(vbox(actions, self.table, gap=10, margins=(0, 10, 0, 16), stretch=1)))
 
@@ -130,6 +133,7 @@ class CoursePeoplePage(Page):
         relabel(self.invitations_button, _("I&nvitations ({n}) ...").format(n=len(self._invited_ids)))
         self.invitations_button.setVisible(bool(self._invited_ids) and can_manage)
         self.table.set_rows(details.members)
+        self.table.setColumnHidden(GROUP_COLUMN, not details.groups)
 
     def _format_groups(self, member: MemberRow) -> str:
         groups = self.details.groups if self.details else ()

@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
-from PySide6.QtCore import QTimer, Signal
+from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QSizePolicy, QWidget
 
@@ -26,6 +26,7 @@ from lms_desktop.views.widgets.common import (
     escape_mnemonics,
     hbox,
     label,
+    plain_tooltip,
     relabel,
     scroll_into_view,
     set_visible,
@@ -34,6 +35,8 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
 from lms_desktop.views.widgets.due_date_edit import OptionalDueDateEdit, PublishTimeField
+
+INDENT = 28  # pixels from the edge of a check box to its text
 
 
 class PostedItem(NamedTuple):
@@ -70,7 +73,7 @@ class _CourseChoice(QWidget):
         self.as_draft.toggled.connect(self.publish.setDisabled)
         self.outcome = Banner()
         due_row = wrap_layout(hbox(label(_("Due date")), self.due, self.due.no_date, None))
-        dates = wrap_layout(vbox(due_row, self.publish, self.as_draft, gap=4, margins=(28, 0, 0, 0)))
+        dates = wrap_layout(vbox(due_row, self.publish, self.as_draft, gap=4, margins=(INDENT, 0, 0, 0)))
         self.setLayout(vbox(self.box, dates, self.outcome, gap=2))
         due_row.setVisible(due is not None)
         self.publish.setVisible(can_schedule)
@@ -87,8 +90,12 @@ class _CourseChoice(QWidget):
             signal.connect(self.changed)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Keep the dates in view when they appear at the bottom of a form."""
+        """Shorten a long title but keep its code, and keep the dates in view when they appear."""
         super().resizeEvent(event)
+        room = self.width() - INDENT - 2 * self.fontMetrics().averageCharWidth()
+        title = self.box.fontMetrics().elidedText(self.title, Qt.TextElideMode.ElideMiddle, room)
+        self.box.setText(escape_mnemonics(title))
+        self.box.setToolTip("" if title == self.title else plain_tooltip(self.title))
         if self.box.hasFocus():
             QTimer.singleShot(0, self, lambda: scroll_into_view(self.window(), self))
 

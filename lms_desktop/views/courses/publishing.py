@@ -1,15 +1,16 @@
-"""Dialogs for publishing, drafting and scheduling course content."""
+"""Publishing, drafting and scheduling course content from a form."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, Protocol, cast
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.client.courses import drafts as api
+from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
@@ -31,127 +32,140 @@ from lms_desktop.views.courses.form_dialog import (
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
-from lms_desktop.views.widgets.common import Banner, button, label
-from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.common import Banner, button, label, relabel, set_visible
+from lms_desktop.views.widgets.dialogs import Dialog, FormHost, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
 
 PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow | SectionRow
 
 
-class PublishDialog(FormDialog):
-    """Base class for forms that create or edit course content.
+class PublishForm(FormHost, Protocol):
+    """A dialog or page that has a `Publisher`."""
 
-    For new items and drafts it adds "Save as draft" and "Schedule" buttons, and `submit_form` must call
-    `publish_or_save`. Subclasses send edits to published items themselves.
+    context: PageContext
+    submit_button: QPushButton
+
+    def start_saving(self) -> None:
+        """Validate and save the form in the background."""
+
+
+class Publisher:
+    """Publishes, drafts or schedules the item of a form, depending on the button that was pressed.
+
+    It labels the form's main button, which must call `submit`. Edits of published items are up to the form.
+
+    Args:
+        name: The prefix of its widgets' object names.
+        course: 0 for the whole school.
+        item: What is edited, or None for a new item.
+
+    Attributes:
+        autosave_key: Identifies the form's autosaved input on this machine.
+        place: Where a new item goes in the plan.
+        buttons: "Save as draft" and "Schedule", for the form to show. Published items have neither.
+        notice: Says when a scheduled draft will be published, for the form to show.
+        release_warning: Shown before scheduling. It is set exactly while the form holds unreleased solutions.
     """
 
     def __init__(
-        self,
-        parent: QWidget,
-        context: PageContext,
-        name: str,
-        title: str,
-        target: tuple[int, PublishedItem | api.Draft[Any] | None],
-        on_done: Callable[[], None],
+        self, form: PublishForm, name: str, course: int, item: PublishedItem | api.Draft[Any] | None
     ) -> None:
-        """Create the dialog.
-
-        Args:
-            target: The course id (0 for the whole school) and the item to edit (None for a new one).
-        """
-        self.course, item = target
+        self.form = form
+        self.name = name
+        self.course = course
+        self.context = form.context
         self.draft: api.Draft[Any] | None = item if isinstance(item, api.Draft) else None
-        is_published = item is not None and self.draft is None
-        super().__init__(parent, context, name, title, _("&Save") if is_published else _("&Publish"), on_done)
-        self.autosave_key = str(_get_item_id(item) or self.course)
-        """Identifies this form's autosaved input on this machine."""
+        self.autosave_key = str(_get_item_id(item) or course)
         self.place = Placement()
-        """Where a new item goes in the plan."""
         self.is_saving_draft = False
-        self._other_courses: OtherCoursesField | None = None
-        self._can_post = bool(self.course) and not is_published
         self.publish_at: int | None = None
         self.release_warning = ""
-        """Shown before scheduling. It is set exactly while the form holds unreleased solutions."""
-        self._save_as_draft: QWidget | None = None
-        self._format_label = format_save_label if is_published else format_publish_label
-        if self.course:  # There is no school-wide key to encrypt a draft to.
-            self.show_audience_size(self.course, self._format_submit_label)
-            if not is_published:
-                self._add_draft_buttons(context)
+        self._is_published = item is not None and self.draft is None
+        self._scheduled_at = self.draft.row.scheduled_at if self.draft else None
+        self._other_courses: OtherCoursesField | None = None
+        self.notice = Banner()
+        if self._scheduled_at is not None:
+            self.notice.set_message(format_schedule(self._scheduled_at, self.context.zone))
+        self.buttons: tuple[QPushButton, ...] = ()
+        if course and not self._is_published:  # There is no school-wide key to encrypt a draft to.
+            self.buttons = self._create_buttons()
+        relabel(form.submit_button, _("&Save") if self._is_published else _("&Publish"))
+        self._relabel()
 
-    def offer_other_courses(self) -> None:
-        """Add the field that posts the item to parallel courses too. Call it before `FormAutosave`."""
-        if self._can_post:
-            self._other_courses = field = OtherCoursesField(self.objectName(), self.context, self.course)
-            self.add(field)
-            field.input_changed.connect(
-                lambda: self.show_audience_size(self.course, self._format_submit_label)
-            )
-            self.tasks.start(field.load(), on_error=self.show_error)
+    def _create_buttons(self) -> tuple[QPushButton, QPushButton]:
+        save_label = _("&Save as draft") if self._scheduled_at is None else _("&Save changes")
+        return (
+            button(save_label, f"{self.name}.save_draft", on_click=self._save_draft),
+            button(_("Sch&edule ..."), f"{self.name}.schedule", on_click=self._ask_for_time),
+        )
+
+    def offer_other_courses(self) -> tuple[QWidget, ...]:
+        """Return the field that posts the item to parallel courses too, if it can be posted."""
+        if not self.buttons:
+            return ()
+        self._other_courses = OtherCoursesField(self.name, self.context, self.course)
+        self._other_courses.input_changed.connect(self._relabel)
+        self.form.tasks.start(self._other_courses.load(), on_error=self.form.show_error)
+        return (self._other_courses,)
+
+    def _relabel(self) -> None:
+        async def update_label() -> None:
+            course = await get_course(self.context.session, self.course)
+            relabel(self.form.submit_button, self._format_submit_label(course.students))
+
+        if self.course:
+            self.form.tasks.start(update_label(), on_error=self.form.show_error)
 
     def _format_submit_label(self, students: int) -> str:
         if self.release_warning:
             return _("Save &privately")
-        if self._other_courses is not None:
-            return format_publish_label(students, self._other_courses.selected_count)
-        return self._format_label(students)
+        if self._is_published:
+            return format_save_label(students)
+        other_courses = self._other_courses.selected_count if self._other_courses else 0
+        return format_publish_label(students, other_courses)
 
     def set_release_warning(self, release_warning: str) -> None:
         """Make the main button save solutions as a draft. An empty warning makes it publish again."""
         self.release_warning = release_warning
-        if self._save_as_draft is not None:
-            self._save_as_draft.setVisible(not release_warning)  # it would duplicate the main button
-        self.show_audience_size(self.course, self._format_submit_label)
-
-    def _add_draft_buttons(self, context: PageContext) -> None:
-        scheduled_at = self.draft.row.scheduled_at if self.draft else None
-        save_label = _("&Save as draft") if scheduled_at is None else _("&Save changes")
-        if self.draft and scheduled_at is not None:
-            self.add(Banner(format_schedule(scheduled_at, context.zone)))
-        name = self.objectName()
-        save = button(save_label, f"{name}.save_draft", on_click=lambda: self._save_draft(scheduled_at))
-        schedule_button = button(
-            _("Sch&edule ..."), f"{name}.schedule", on_click=lambda: ScheduleDialog(self, scheduled_at).open()
-        )
-        for choice in (save, schedule_button):
-            self.footer.insertWidget(self.footer.count() - 1, choice)
-        if scheduled_at is None:
-            self._save_as_draft = save
+        if self.buttons and self._scheduled_at is None:
+            save_as_draft = self.buttons[0]
+            set_visible(save_as_draft, not release_warning)  # it would duplicate the main button
+        self._relabel()
 
     def submit(self) -> None:
         """Publish immediately, or save a draft if the form holds unreleased solutions."""
-        self.is_saving_draft, self.publish_at = bool(self.release_warning), None
-        super().submit()
+        self.is_saving_draft = bool(self.release_warning)
+        self.publish_at = None
+        self.form.start_saving()
 
-    def _save_draft(self, scheduled_at: int | None) -> None:
+    def _save_draft(self) -> None:
         """Save the draft with its current schedule. Scheduled solutions need confirmation first."""
-        if scheduled_at is not None and self.release_warning:
-            ScheduleDialog(self, scheduled_at).open()
+        if self._scheduled_at is not None and self.release_warning:
+            self._ask_for_time()
         else:
-            self._submit_as_draft(scheduled_at)
+            self.submit_as_draft(self._scheduled_at)
 
-    def _submit_as_draft(self, publish_at: int | None) -> None:
-        if self.submit_button.isEnabled():  # disabled while a save is in progress
-            self.is_saving_draft, self.publish_at = True, publish_at
-            super().submit()
+    def _ask_for_time(self) -> None:
+        ScheduleDialog(self, self._scheduled_at).open()
 
-    def schedule(self, publish_at: int) -> None:
-        """Save the form as a draft to be published at `publish_at` (ms UTC)."""
-        self._submit_as_draft(publish_at)
+    def submit_as_draft(self, publish_at: int | None) -> None:
+        """Save the form as a draft, to be published at `publish_at` (ms UTC) if that is given."""
+        if self.form.submit_button.isEnabled():  # disabled while a save is in progress
+            self.is_saving_draft = True
+            self.publish_at = publish_at
+            self.form.start_saving()
 
     async def publish_or_save(
         self, content: api.Content, files: Sequence[CheckedFile] = (), on_progress: Progress | None = None
-    ) -> int:
+    ) -> None:
         """Publish, schedule or draft `content`, depending on the button pressed, and report the result.
 
         Args:
             files: If not empty, these replace the content's attachments.
-
-        Returns:
-            The item's stable ID.
         """
-        session, course, title = self.session, self.course, content.title
+        session = self.context.session
+        course = self.course
+        title = content.title
         targets = self._other_courses.targets() if self._other_courses else []
         save = partial(api.save_draft, publish_at=self.publish_at) if self.is_saving_draft else api.publish
         sent = await save(
@@ -165,13 +179,44 @@ class PublishDialog(FormDialog):
         )
         if targets:
             post = partial(post_to_courses, self.context, PostedItem(course, sent.record_id, title), targets)
-            self.accepted.connect(lambda: QTimer.singleShot(0, post))
+            QTimer.singleShot(0, post)  # once the form has closed
         elif not self.is_saving_draft:
             undo = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
             notify_published(self.context, title, undo, format_unpublished_message(title))
         else:
             await notify_drafted(self.context, course, sent, title, self.publish_at)
-        return self.draft.row.stable_id if self.draft else sent.record_id
+
+
+class PublishDialog(FormDialog):
+    """Base class for dialogs that create or edit course content.
+
+    For new items and drafts, `submit_form` must call `publisher.publish_or_save`.
+
+    Args:
+        target: The course id (0 for the whole school) and the item to edit (None for a new one).
+    """
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        name: str,
+        title: str,
+        target: tuple[int, PublishedItem | api.Draft[Any] | None],
+        on_done: Callable[[], None],
+    ) -> None:
+        super().__init__(parent, context, name, title, "", on_done)
+        self.course, item = target
+        self.publisher = Publisher(self, name, self.course, item)
+        self.add(self.publisher.notice)
+        for choice in self.publisher.buttons:
+            self.footer.insertWidget(self.footer.count() - 1, choice)
+
+    def submit(self) -> None:
+        self.publisher.submit()
+
+    def start_saving(self) -> None:
+        super().submit()
 
 
 def _get_item_id(item: PublishedItem | api.Draft[Any] | None) -> int:
@@ -193,10 +238,14 @@ def _get_item_id(item: PublishedItem | api.Draft[Any] | None) -> int:
 class ScheduleDialog(Dialog):
     """Asks for the date and time at which to publish an item."""
 
-    def __init__(self, form: PublishDialog, scheduled_at: int | None) -> None:
-        name, zone = "schedule_dialog", form.context.zone
-        super().__init__(form, name, _("Schedule publication"), _("&Schedule"), form.messages, width=440)
-        self._schedule = form.schedule
+    def __init__(self, publisher: Publisher, scheduled_at: int | None) -> None:
+        name = "schedule_dialog"
+        context = publisher.context
+        zone = context.zone
+        title = _("Schedule publication")
+        form = cast(QWidget, publisher.form)
+        super().__init__(form, name, title, _("&Schedule"), context.messages, width=440)
+        self._schedule = publisher.submit_as_draft
         self.publish_at = DueDateEdit(
             f"{name}.at", _("Publish on"), zone, scheduled_at or default_publish_time(zone)
         )
@@ -208,10 +257,10 @@ class ScheduleDialog(Dialog):
                 wrap=True,
             ),
         )
-        if form.release_warning:
-            self.add(Banner(form.release_warning, "warning"))
+        if publisher.release_warning:
+            self.add(Banner(publisher.release_warning, "warning"))
         self.on_submit = self._send
-        FormAutosave(self, form.context, f"{form.objectName()}/{form.autosave_key}")
+        FormAutosave(self, context, f"{publisher.name}/{publisher.autosave_key}")
 
     async def _send(self) -> None:
         publish_at = self.publish_at.validated_timestamp()

@@ -416,7 +416,7 @@ class SubmissionListPage(StudentListPage):
             Column(_("Name"), lambda status: status.name, strong=True, presorted=True),
             Column(_("Username"), lambda status: status.username, 130, muted=True),
             Column(
-                "",
+                _("Status"),
                 lambda status: _(self._get_badge(status)[0]),
                 130,
                 tone=lambda status: self._get_badge(status)[1],
@@ -542,7 +542,7 @@ class ReadStatusPage(StudentListPage):
             Column(_("Name"), lambda status: status.name, strong=True, presorted=True),
             Column(_("Username"), lambda status: status.username, 160, muted=True),
             Column(
-                "",
+                _("Status"),
                 lambda status: _get_read_badge(status)[0],
                 170,
                 tone=lambda status: _get_read_badge(status)[1],

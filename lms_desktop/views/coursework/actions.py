@@ -1,8 +1,10 @@
-"""Closing, copying, unpublishing and deleting an assignment or quiz."""
+"""The menu of an assignment or quiz: its history, and closing, copying, unpublishing and deleting it."""
 
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any
+
+from PySide6.QtWidgets import QMenu
 
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.plan import PlanItem, load_plan
@@ -11,55 +13,62 @@ from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.plan.actions import PlanActions
 from lms_desktop.views.screen.page import Page, Route
-from lms_desktop.views.widgets.common import Card, add_to_layout, button, divider, hbox, label
 
 
-class ManageCard(Card):
-    """Lists the actions that apply, each with what it does. They act on the saved item."""
+class CourseworkActions:
+    """Commands on the saved item, whatever its forms hold."""
 
     def __init__(self, page: Page, work: Coursework) -> None:
-        super().__init__(label(_("Manage"), "section"), gap=10)
-        self._page, self._work, self._session = page, work, page.session
-        row = work.row
+        self._page = page
+        self._work = work
+        self._session = page.session
+
+    def fill_menu(self, menu: QMenu, *, can_edit: bool) -> None:
+        """Add the commands that apply. Each is named "coursework.NAME", and explained in its tooltip."""
+        row = self._work.row
+        menu.setToolTipsVisible(True)
         if row is not None:
-            hint = _("While it is closed, only students with an extension can submit.")
-            self._add("close", _("Reopen") if row.closed else _("Close"), hint, partial(self._close, row))
-        self._add(
-            "duplicate",
-            _("Duplicate"),
-            _("Makes a draft copy in this course, without student work."),
-            self._duplicate,
-        )
-        if row is None:
-            self._add(
-                "delete",
-                _("Delete ..."),
-                _("The draft will be deleted for all instructors of this course."),
-                partial(self._run, PlanActions.delete),
-            )
+            self._add(menu, "history", _("Version history ..."), "", self._show_history)
+        if not can_edit:
             return
-        if not row.archived and (not work.is_quiz or supports_quiz_drafts(self._session)):
+        hint = _("Makes a draft copy in this course, without student work.")
+        self._add(menu, "duplicate", _("Duplicate"), hint, self._duplicate)
+        menu.addSeparator()
+        if row is None:
+            hint = _("The draft will be deleted for all instructors of this course.")
+            self._add(menu, "delete", _("Delete ..."), hint, partial(self._run, PlanActions.delete))
+        else:
+            self._add_published_commands(menu, row)
+
+    def _add_published_commands(self, menu: QMenu, row: AssignmentRow) -> None:
+        is_quiz = self._work.is_quiz
+        text = _("Reopen submissions") if row.closed else _("Close submissions")
+        hint = _("While it is closed, only students with an extension can submit.")
+        self._add(menu, "close", text, hint, partial(self._close, row))
+        if not row.archived and (not is_quiz or supports_quiz_drafts(self._session)):
             hint = (
                 _("Turns it back into a draft whose questions you can edit, until the first attempt starts.")
-                if work.is_quiz
+                if is_quiz
                 else _("Turns it back into a draft, unless students have started.")
             )
-            self._add("unpublish", _("Unpublish"), hint, partial(self._run, PlanActions.unpublish))
-        self._add(
-            "archive",
-            _("Unarchive") if row.archived else _("Archive"),
-            _("Archived assignments do not count towards totals."),
-            partial(self._run, PlanActions.archive),
-        )
+            self._add(menu, "unpublish", _("Unpublish"), hint, partial(self._run, PlanActions.unpublish))
+        text = _("Unarchive") if row.archived else _("Archive")
+        hint = _("Archived assignments do not count towards totals.")
+        self._add(menu, "archive", text, hint, partial(self._run, PlanActions.archive))
 
-    def _add(self, name: str, text: str, hint: str, action: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        widget = button(text, f"coursework.{name}")
-        widget.setAccessibleDescription(hint)
-        widget.clicked.connect(lambda: self._page.tasks.start(action(), busy=widget))
-        add_to_layout(self.body, (divider(), hbox(label(hint, "muted", wrap=True), widget, stretch=0)))
+    def _add(
+        self, menu: QMenu, name: str, text: str, hint: str, command: Callable[[], Coroutine[Any, Any, None]]
+    ) -> None:
+        action = menu.addAction(text, lambda: self._page.tasks.start(command()))
+        action.setObjectName(f"coursework.{name}")
+        action.setToolTip(hint)
+
+    async def _show_history(self) -> None:
+        VersionHistoryDialog(self._page, self._page.context, Assignment, self._work.record).open()
 
     async def _close(self, row: AssignmentRow) -> None:
         await close_assignment(self._session, assignment=row.assignment, closed=not row.closed)

@@ -15,6 +15,7 @@ from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.views.courses.form_dialog import format_unpublished_message, notify_published
 from lms_desktop.views.courses.publishing import notify_drafted
@@ -29,16 +30,16 @@ from lms_desktop.views.widgets.common import Banner, ScrollPage, vbox, wrap_layo
 
 
 class AssignmentEditor(CourseworkEditor):
-    """Adds the submission settings, Rubric and Python tests."""
+    """Adds the submission settings, Rubric and, if it has tests or asks for a program, Python tests."""
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__(page, tabs, data, place)
         work, is_published = data.work, data.work.row is not None
-        self._settings = SubmissionForm(self, self.context, work)
-        self.add_settings(self._settings)
-        self._parts: dict[
-            Tab, RubricForm | SuiteForm
-        ] = {}  # Saving the tests updates the rubric, so they are last.
+        self._has_tests = isinstance(data.suite, str) or bool(data.suite.cases)  # perhaps unreadable ones
+        self._settings = SubmissionForm(self, self.context, work, has_tests=self._has_tests)
+        self.add_settings(_("Submission"), self._settings)
+        # Saving the tests updates the rubric, so they are last.
+        self._parts: dict[Tab, RubricForm | SuiteForm] = {}
         if isinstance(data.rubric, str):
             tabs.fill_scrolling(Tab.RUBRIC, Banner(data.rubric, "danger"), None)
         else:
@@ -64,14 +65,28 @@ class AssignmentEditor(CourseworkEditor):
         self.autosave(*self._parts.values())
         self.details.points.textChanged.connect(self._follow_points)
         self.details.grading.currentIndexChanged.connect(self._follow_points)
+        self._settings.type_changed.connect(self._update_tabs)
+        if Tab.TESTS in self._parts:
+            self._autosaves[self._parts[Tab.TESTS]].restored.connect(self._show_restored_tests)
         self._follow_points()
 
     async def _load_grades(self, rubric: RubricForm) -> None:
         rubric.show_effects_on(await load_grading_list(self.session, assignment=self.work.record))
 
-    def _follow_points(self) -> None:
-        self.hidden_tabs = () if self.details.grading.currentIndex() == GradingType.POINTS else (Tab.RUBRIC,)
+    def _show_restored_tests(self) -> None:
+        self._has_tests = True
+        self._update_tabs()
+
+    def _update_tabs(self) -> None:
+        applies = {
+            Tab.RUBRIC: self.details.grading.currentIndex() == GradingType.POINTS,
+            Tab.TESTS: self._has_tests or self._settings.asks_for_program,
+        }
+        self.hidden_tabs = tuple(tab for tab in applies if not applies[tab])
         self.tabs.hide_empty(*self.hidden_tabs)
+
+    def _follow_points(self) -> None:
+        self._update_tabs()
         with suppress(InvalidInputError):  # still being typed
             for form in self._parts.values():
                 form.set_assignment(self.details.with_points())

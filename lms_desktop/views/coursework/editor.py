@@ -40,13 +40,13 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, Gr
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.courses.form_dialog import format_publish_label, format_save_label
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
-from lms_desktop.views.coursework.actions import ManageCard
 from lms_desktop.views.coursework.forms import AudienceForm, DetailsForm
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
 from lms_desktop.views.grade_changes.preview import confirm_edits, confirm_new_maximum
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import (
+    Card,
     button,
     clear_layout,
     divider,
@@ -61,11 +61,11 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import FormErrorBanner
 from lms_desktop.views.widgets.focus import release_focus
-from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.tasks import TaskScope
 
-FORM_WIDTH = 780
+COLUMN_WIDTH = 420  # pixels; in a narrower window the settings form one column
 T = TypeVar("T")
 
 
@@ -119,6 +119,8 @@ class CourseworkEditor(QWidget):
         hidden_tabs: Filled, but not applicable with the current input.
     """
 
+    edited = Signal()
+    """`has_changes` may be different now."""
     saved = Signal(bool)
     """Whether the item was published."""
     discarded = Signal(object)
@@ -143,9 +145,6 @@ class CourseworkEditor(QWidget):
         )
         self._courses.set_courses(data.courses)
         tabs.fill_scrolling(Tab.DETAILS, self.details)
-        tabs.fill_scrolling(Tab.ASSIGN, self.audience, self._courses, None, width=FORM_WIDTH)
-        self._manage = vbox()
-        self.autosave(self.details, self.audience, self._courses)
         tabs.currentChanged.connect(self.update_bar)
         if work.row is not None:
             self.details.due.dateTimeChanged.connect(
@@ -177,16 +176,15 @@ class CourseworkEditor(QWidget):
             )
         )
 
-    def add_settings(self, form: QWidget) -> None:
-        """Fill the Settings tab."""
-        self.tabs.fill_scrolling(Tab.SETTINGS, form, self._manage, None, width=FORM_WIDTH)
-        self.autosave(form)
-
-    def show_actions(self, work: Coursework) -> None:
-        """Offer the actions for the item as it is now, which may be newer than the forms."""
-        clear_layout(self._manage)
-        if not work.is_new:
-            self._manage.addWidget(ManageCard(self.page, work))
+    def add_settings(self, title: str, form: QWidget) -> None:
+        """Fill the Settings tab with `form`, which says how the work is done, beside who gets it and when."""
+        columns = MasonryLayout(
+            Card(label(title, "section"), form, gap=12),
+            Card(self.audience, self._courses, gap=16),
+            min_width=COLUMN_WIDTH,
+        )
+        self.tabs.fill_scrolling(Tab.SETTINGS, wrap_layout(columns), None)
+        self.autosave(self.details, self.audience, self._courses, form)
 
     def autosave(self, *forms: QWidget) -> None:
         """Keep the input of these forms as a local autosave."""
@@ -195,6 +193,7 @@ class CourseworkEditor(QWidget):
         for form in forms:
             self._autosaves[form] = autosave = FormAutosave(form, self.context, f"{work.course}/{key}")
             autosave.changed.connect(self.update_bar)
+            autosave.changed.connect(self.edited)
             autosave.restored.connect(partial(self._on_restored, form))
 
     def attach_autosaves(self) -> None:
@@ -222,7 +221,8 @@ class CourseworkEditor(QWidget):
 
     def update_bar(self) -> None:
         """Name the primary action, and hide the bar on tabs that have nothing to save."""
-        selection, has_changes = self.audience.selection, self.has_changes
+        selection = self.audience.selection
+        has_changes = self.has_changes
         count = len(self.data.audience.students if selection is None else selection)
         is_scheduled = self.audience.schedule.enabled.isChecked()
         text = (
@@ -294,7 +294,7 @@ class CourseworkEditor(QWidget):
         self.error_banner.set_message("")
         try:
             content = self.read_content()
-            with self.tabs.showing_errors(Tab.ASSIGN):
+            with self.tabs.showing_errors(Tab.SETTINGS):
                 if self.work.row is None:
                     self.audience.schedule.value()
                 targets = [] if as_draft else self._courses.targets()

@@ -1,21 +1,23 @@
-"""The Details, Settings and Assign tabs."""
+"""The forms of the Details and Settings tabs."""
 
 from contextlib import suppress
 
 from msgspec.structs import replace
+from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QRadioButton, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.audience import Audience
 from lms_desktop.client.courses.dates import require_ordered_dates
+from lms_desktop.client.courses.file_requirements import format_requirements, requires_code
 from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
 from lms_desktop.text.tex_text import replace_tex
@@ -49,6 +51,7 @@ class DetailsForm(QWidget):
         self._has_optional_points = work.is_quiz and work.row is None
         self.title = line_edit("coursework.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
         self.text = ContentEditor(context, work.course, "coursework.text", _("Instructions"), old.text)
+        self.text.field.setPlaceholderText(_("Instructions"))
         self.files = FilesField(host, "coursework.file", _("Attachments"), old.files)
         due_title = _("Due date ({zone} time)").format(zone=self._zone)
         self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or None)
@@ -72,13 +75,12 @@ class DetailsForm(QWidget):
         self.grading.setCurrentIndex(old.grading)
         self.grading.currentIndexChanged.connect(self._update_fields)
         self.category = CategoryField(context.session, work.course, work.stable_id, scheme)
-        files, grading = form_field(_("Attachments"), self.files), form_field(_("Grading"), self.grading)
+        grading = form_field(_("Grading"), self.grading)
         self._graded_fields = form_field(_("Points"), self.points), form_field(_("Category"), self.category)
         task = vbox(
             form_field(_("&Title"), self.title),
-            form_field(_("Instructions"), self.text),
-            files,
-            gap=12,
+            self.text,
+            self.files,
             stretch=1,
         )
         due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
@@ -88,7 +90,7 @@ class DetailsForm(QWidget):
         columns.setStretch(0, 3)
         columns.setStretch(1, 1)
         self.setLayout(columns)
-        files.setVisible(not work.is_quiz or old.files is not None)
+        self.files.setVisible(not work.is_quiz or old.files is not None)
         grading.setVisible(not work.is_quiz)
         availability.setVisible(context.session.supports(replace(old, opens=1)))
         self._update_fields()
@@ -133,23 +135,49 @@ class DetailsForm(QWidget):
 
 
 class SubmissionForm(QWidget):
-    """What students submit for an assignment."""
+    """What students submit for an assignment.
 
-    def __init__(self, host: FormHost, context: PageContext, work: Coursework) -> None:
+    A program is stored as files. It is shown as one if the assignment has tests or requires a file of code.
+    """
+
+    PROGRAM = len(SubmissionType)
+    """The index of this choice. Those before it are the values of `SubmissionType`."""
+
+    type_changed = Signal()
+
+    def __init__(self, host: FormHost, context: PageContext, work: Coursework, *, has_tests: bool) -> None:
         super().__init__()
         self.setObjectName("coursework.settings")
+        old = work.content
         self._type = DropDown("coursework.submission_type", _("Students submit"))
-        self._type.addItems([_("Files"), _("A typed answer")])
-        self._files = FileRequirementFields(context, host.tasks, work.course, work.content)
+        self._type.addItems([_("Files"), _("A typed answer"), _("A Python program")])
+        self._files = FileRequirementFields(context, host.tasks, work.course, old)
         self.setLayout(vbox(hbox(form_field(_("Students submit"), self._type), None), self._files, gap=12))
-        self._type.currentIndexChanged.connect(
-            lambda index: self._files.setVisible(index == SubmissionType.FILES)
+        self._type.currentIndexChanged.connect(self._on_type_changed)
+        self._type.activated.connect(self._suggest_files)
+        is_code = old.submission_type is SubmissionType.FILES and (
+            has_tests or requires_code(old.required_files)
         )
-        self._type.setCurrentIndex(work.content.submission_type)
+        self._type.setCurrentIndex(self.PROGRAM if is_code else old.submission_type)
+
+    @property
+    def asks_for_program(self) -> bool:
+        return self._type.currentIndex() == self.PROGRAM
+
+    def _on_type_changed(self, index: int) -> None:
+        self._files.setVisible(index != SubmissionType.TEXT)
+        self.type_changed.emit()
+
+    def _suggest_files(self) -> None:
+        """Require a Python file of a program, and take that back if the user chooses something else."""
+        field = self._files.files
+        suggestion = format_requirements([RequiredFile(("*.py",))])
+        if field.text().strip() in ("", suggestion):
+            field.setText(suggestion if self.asks_for_program else "")
 
     def apply(self, content: Assignment) -> Assignment:
         """Return `content` with this tab's fields. Raises `InvalidInputError`."""
-        kind = SubmissionType(self._type.currentIndex())
+        kind = SubmissionType.FILES if self.asks_for_program else SubmissionType(self._type.currentIndex())
         files, only, max_bytes = (
             self._files.value()
             if kind is SubmissionType.FILES
@@ -227,7 +255,9 @@ class AudienceForm(QWidget):
             "coursework.schedule", _("Publish later"), context.zone, work.scheduled_at
         )
         timing = wrap_layout(vbox(12, label(_("Publication"), "strong"), self.schedule, gap=4))
-        self.setLayout(vbox(label(_("Assign to"), "strong"), everyone, self._selected, picker, timing, gap=4))
+        self.setLayout(
+            vbox(label(_("Assign to"), "section"), 4, everyone, self._selected, picker, timing, gap=4)
+        )
         timing.setVisible(work.row is None and (not work.is_quiz or supports_quiz_drafts(context.session)))
         picker.hide()
         self._selected.toggled.connect(picker.setVisible)

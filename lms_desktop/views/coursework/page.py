@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QMenu
 from shiboken6 import isValid
 
 from lms_desktop.client.batch import require_committed, require_online
@@ -22,11 +22,10 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
-from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.submission_list import SubmissionListPage
-from lms_desktop.views.courses.versions import VersionHistory
+from lms_desktop.views.coursework.actions import CourseworkActions
 from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.quiz_editor import QuizEditor
@@ -38,6 +37,7 @@ from lms_desktop.views.widgets.common import (
     button,
     clear_layout,
     hbox,
+    icon_button,
     label,
     pill,
     restyle,
@@ -45,6 +45,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.lists import attach_lazy_menu
 from lms_desktop.views.widgets.notifications import ToastAction
 
 
@@ -75,7 +76,6 @@ class CourseworkPage(Page):
         self.editor: CourseworkEditor | None = None
         self.submission_list: SubmissionListPage | None = None
         self.results: QuizResultTabs | None = None
-        self._history: VersionHistory | None = None
         self._bank: ItemBank | None = None
         self._needs_new_editor = self._was_saved = False
         self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
@@ -87,7 +87,10 @@ class CourseworkPage(Page):
         self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
         self._grade = button(_("&Grade"), "coursework.grade", on_click=partial(self._open, "grading"))
         self._actions = FlowLayout(self._preview, self._live, self._grade)
-        self.tabs, self._footer = CourseworkTabs(), vbox()
+        self._more = icon_button("more", "coursework.more", _("More actions"))
+        attach_lazy_menu(self._more, self._fill_menu)
+        self.tabs = CourseworkTabs()
+        self._footer = vbox()
         self.tabs.currentChanged.connect(self._mark_primary_action)
         self._requested_question: int | None = None
         if route.name == "quiz_question":
@@ -96,7 +99,7 @@ class CourseworkPage(Page):
         elif route.name != "coursework":
             self.tabs.setCurrentIndex(Tab.DETAILS)
         self._heading = vbox(
-            hbox(self._title, self._actions, gap=16, stretch=0),
+            hbox(self._title, 8, self._actions, self._more, stretch=0),
             hbox(self._state, self._summary, stretch=1),
             gap=4,
         )
@@ -154,12 +157,10 @@ class CourseworkPage(Page):
                 self.context.navigate(Route("course", work.course))
                 return
         self._show(work, course, data)
-        if self._history is not None:
-            await self._history.load(work.record)
         if self.results is not None:
             await self.results.load()
             if self._requested_question is not None:
-                self.tabs.setCurrentIndex(Tab.ANALYSIS)
+                self.tabs.setCurrentIndex(Tab.RESULTS)
                 self.results.questions.table.select(self._requested_question)
                 self._requested_question = None
 
@@ -175,44 +176,28 @@ class CourseworkPage(Page):
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
         if self._needs_new_editor or (is_idle and data != (editor and editor.data)):
             self._build_editor(data)
-        if self.editor is not None and (self.editor is not editor or work != before):
-            self.editor.show_actions(work)
         self.tabs.hide_empty(*self.editor.hidden_tabs if self.editor else ())
+        self._mark_primary_action()
         if before is None and work.is_new and self.editor is not None:
             QTimer.singleShot(0, self.editor, self.editor.details.title.setFocus)
 
     def _show_header(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
-        content, zone = work.content, self.context.zone
-        self._title.setText(content.title or (_("New quiz") if work.is_quiz else _("New assignment")))
-        facts, notice = [course.content.title], ""
-        if content.due:
-            facts.append(format_due(content.due, zone, now_ms()))
-        if content.closes is not None:
-            facts.append(_("closes {time}").format(time=format_datetime(content.closes, zone, now_ms())))
-        # A quiz draft's points and audience are settled when it is published.
-        is_final = bool(work.record) and work.quiz_draft is None
-        if is_final:
-            facts.append(format_grading(content))
-        if content.selected_only:
-            facts.append(_("for selected students"))
-            if data and is_final and not data.audience.assigned:
-                notice = _("This is assigned to nobody. Select students on the Assign tab.")
-        if work.is_quiz and work.scheduled_at is not None:
-            notice = _(
-                "The questions were copied when this quiz was scheduled. After changing them, here or in the "
-                "bank, choose Schedule again."
-            )
-        self._summary.setText("  ·  ".join(facts))
-        self._notice.set_message(
-            _("The course is archived, so this cannot be edited.") if course.archived else notice, "warning"
-        )
+        zone = self.context.zone
+        self._title.setText(work.content.title or (_("New quiz") if work.is_quiz else _("New assignment")))
+        self._summary.setText("  ·  ".join([course.content.title, *_list_facts(work, zone)]))
+        self._notice.set_message(_find_warning(work, course, data), "warning")
         text, tone = _describe_state(work, zone)
         self.refresh_after(work.row.availability.transitions if work.row else ())
         self._state.setText(text)
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
-        self._live.setVisible(work.row is not None and not work.is_quiz)
-        self._grade.setVisible(work.row is not None)
+        self._live.setVisible(work.row is not None and not (work.is_quiz or work.row.archived))
+        self._grade.setVisible(work.row is not None and not _is_practice(work))
+        self._more.setVisible(work.row is not None or (data is not None and not work.is_new))
+
+    def _fill_menu(self, menu: QMenu) -> None:
+        assert self.work is not None
+        CourseworkActions(self, self.work).fill_menu(menu, can_edit=self.editor is not None)
 
     def _build_result_tabs(self, work: Coursework) -> None:
         if self.submission_list is not None:
@@ -223,31 +208,27 @@ class CourseworkPage(Page):
             else None
         )
         self.tabs.fill(Tab.SUBMISSIONS, self.submission_list)
-        self.tabs.fill(Tab.HISTORY, None)
-        self._history = None
         if self.results is not None:
             self.results.stop()
             self.results.status.hide()
             self.results.kept_scores.hide()
             self.results.release.hide()
             self.results = None
-            for tab in (Tab.ATTEMPTS, Tab.ANALYSIS, Tab.SCORES):
+            for tab in (Tab.ATTEMPTS, Tab.RESULTS):
                 self.tabs.fill(tab, None)
         if self.submission_list is None:
             return
         self.submission_list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.submission_list.refresh()
-        self._history = VersionHistory(self.context, self.tasks, Assignment)
-        self.tabs.fill_scrolling(Tab.HISTORY, self._history)
         if work.is_quiz:
             self.results = results = QuizResultTabs(self, work.record)
             self.tabs.fill(Tab.ATTEMPTS, results.students)
-            self.tabs.fill(Tab.ANALYSIS, results.questions)
-            self.tabs.fill_scrolling(Tab.SCORES, results.scores, None)
+            self.tabs.fill(Tab.RESULTS, results.questions)
             self._heading.addWidget(results.status)
             self._heading.addWidget(results.kept_scores)
             self._actions.addWidget(results.release)
-            results.release.stackUnder(self.tabs)  # `tab_order` follows the order of children
+            results.release.setVisible(not _is_practice(work))
+            results.release.stackUnder(self._more)  # `tab_order` follows the order of children
 
     def _build_editor(self, data: EditorData | None) -> None:
         if self.editor is not None:
@@ -262,6 +243,7 @@ class CourseworkPage(Page):
             self.editor = (
                 QuizEditor(*arguments, self._bank) if data.work.is_quiz else AssignmentEditor(*arguments)
             )
+            self.editor.edited.connect(self._mark_primary_action)
             self.editor.saved.connect(self._on_saved)
             self.editor.discarded.connect(self._on_discarded)
             self.editor.outdated.connect(self._on_outdated)
@@ -315,8 +297,13 @@ class CourseworkPage(Page):
         self._needs_new_editor = True
         self.refresh()
 
-    def _mark_primary_action(self, tab: int) -> None:
-        restyle(self._grade, kind="primary" if tab == Tab.SUBMISSIONS else "")
+    def _mark_primary_action(self) -> None:
+        """Grading is the primary action, unless there is something to save or an exam to start."""
+        tab = self.tabs.currentIndex()
+        is_editing = tab in EDIT_TABS or (self.editor is not None and self.editor.has_changes)
+        quiz = self.work.row.quiz if self.work and self.work.row else None
+        is_proctoring = tab == Tab.ATTEMPTS and quiz is not None and quiz.exam_mode
+        restyle(self._grade, kind="" if is_editing or is_proctoring else "primary")
 
     def _open(self, screen: str) -> None:
         assert self.work is not None
@@ -353,6 +340,45 @@ class CourseworkPage(Page):
             self.submission_list.close_page()
         self.editor = None
         super().close_page()
+
+
+def _is_practice(work: Coursework) -> bool:
+    return work.row is not None and work.row.quiz is not None and work.row.quiz.practice
+
+
+def _is_final(work: Coursework) -> bool:
+    """A quiz draft's points and audience are settled when it is published."""
+    return bool(work.record) and work.quiz_draft is None
+
+
+def _list_facts(work: Coursework, zone: str) -> list[str]:
+    """Return the dates, points and audience. Once it is published, its state says when it opens."""
+    content = work.content
+    facts = []
+    if content.opens is not None and work.row is None:
+        facts.append(_("opens {time}").format(time=format_datetime(content.opens, zone, now_ms())))
+    if content.due:
+        facts.append(format_due(content.due, zone, now_ms()))
+    if content.closes is not None:
+        facts.append(_("closes {time}").format(time=format_datetime(content.closes, zone, now_ms())))
+    if _is_final(work):
+        facts.append(format_grading(content))
+    if content.selected_only:
+        facts.append(_("for selected students"))
+    return facts
+
+
+def _find_warning(work: Coursework, course: CourseRow, data: EditorData | None) -> str:
+    if course.archived:
+        return _("The course is archived, so this cannot be edited.")
+    if work.is_quiz and work.scheduled_at is not None:
+        return _(
+            "The questions were copied when this quiz was scheduled. After changing them, here or in the "
+            "bank, choose Schedule again."
+        )
+    if work.content.selected_only and data and _is_final(work) and not data.audience.assigned:
+        return _("This is assigned to nobody. Select students on the Settings tab.")
+    return ""
 
 
 def _describe_state(work: Coursework, zone: str) -> tuple[str, str]:

@@ -42,7 +42,7 @@ class QuizEditor(CourseworkEditor):
         self.settings = QuizSettingsForm(
             row.quiz if row and row.quiz else self._original.plan.settings, is_published=row is not None
         )
-        self.add_settings(self.settings)
+        self.add_settings(_("Attempts"), self.settings)
         if row is None:
             self.questions = QuizEntriesField(self.context, bank, self._original.plan.entries)
             tabs.fill(Tab.QUESTIONS, self.questions)

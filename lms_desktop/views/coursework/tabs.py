@@ -16,32 +16,26 @@ class Tab(IntEnum):
     """In display order. Each page shows only those that apply."""
 
     ATTEMPTS = 0
-    ANALYSIS = 1
-    SCORES = 2
-    SUBMISSIONS = 3
-    DETAILS = 4
-    QUESTIONS = 5
-    RUBRIC = 6
-    TESTS = 7
-    ASSIGN = 8
-    SETTINGS = 9
-    HISTORY = 10
+    RESULTS = 1
+    SUBMISSIONS = 2
+    DETAILS = 3
+    QUESTIONS = 4
+    RUBRIC = 5
+    TESTS = 6
+    SETTINGS = 7
 
 
 _TITLES = (
     N_("Attempts"),
-    N_("Questions"),
-    N_("Scores"),
+    N_("Results"),
     N_("Submissions"),
     N_("Details"),
     N_("Questions"),
     N_("Rubric"),
     N_("Python tests"),
-    N_("Assign"),
     N_("Settings"),
-    N_("History"),
 )
-MIN_HEIGHT = 290  # pixels; in a lower window the whole page scrolls
+MIN_HEIGHT = 230  # pixels; in a lower window the whole page scrolls
 EDIT_TABS = frozenset(tab for tab in Tab if Tab.DETAILS <= tab <= Tab.SETTINGS)
 
 
@@ -72,9 +66,9 @@ class CourseworkTabs(QTabWidget):
         if content is not None:
             box.addWidget(content)
 
-    def fill_scrolling(self, tab: Tab, *items: LayoutItem, width: int = 0) -> None:
-        """Like `fill`, for a column of at most `width` pixels that scrolls."""
-        page = ScrollPage(*items, padding=0, width=width)
+    def fill_scrolling(self, tab: Tab, *items: LayoutItem) -> None:
+        """Like `fill`, for a column that scrolls."""
+        page = ScrollPage(*items, padding=0)
         page.body.setContentsMargins(0, 16, 8, 0)
         self.fill(tab, page)
 

@@ -2,11 +2,11 @@
 
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from PySide6.QtCore import QEvent, QObject, Qt
 from PySide6.QtGui import QKeyEvent, QKeySequence, QTextCursor
-from PySide6.QtWidgets import QMenu, QPushButton, QWidget
+from PySide6.QtWidgets import QApplication, QLineEdit, QMenu, QPlainTextEdit, QPushButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.i18n import N_, _
@@ -56,7 +56,8 @@ TABLE_COMMANDS: dict[str, tuple[str, Callable[[QTextCursor], None]]] = {
 class EditorArea(EditorHost):
     """A toolbar above `body`. It acts on the `RichTextEdit` in there that last had the focus.
 
-    The toolbar is one tab stop, in which the arrow keys move.
+    The toolbar is one tab stop, in which the arrow keys move. It is disabled if a field for plain text has
+    had the focus since.
 
     Args:
         field: The main field, after which the buttons are named.
@@ -65,6 +66,7 @@ class EditorArea(EditorHost):
     def __init__(self, context: PageContext, course: int, field: RichTextEdit, body: QWidget) -> None:
         super().__init__(context, course)
         self.field = self._active = field
+        self._is_in_plain_text = False
         self._buttons = {widget.objectName().rpartition(".")[2]: widget for widget in self._create_buttons()}
         self.toolbar = wrap_layout(FlowLayout(*self._buttons.values(), align_left=True, gap=2))
         named(self.toolbar, f"{field.objectName()}.toolbar", _("Formatting"))
@@ -73,6 +75,8 @@ class EditorArea(EditorHost):
             widget.installEventFilter(self)
         self._set_tab_stop(self._buttons["style"])
         self.activated.connect(self._activate)
+        if body is not field:
+            cast(QApplication, QApplication.instance()).focusChanged.connect(self._on_focus_changed)
         self._activate(field)
 
     @property
@@ -169,8 +173,14 @@ class EditorArea(EditorHost):
             field.selected_embed() or Span("tex", field.textCursor().selectedText().replace(OBJECT, ""))
         )
 
+    def _on_focus_changed(self, _old: QWidget | None, new: QWidget | None) -> None:
+        if isinstance(new, QLineEdit | QPlainTextEdit) and self.isAncestorOf(new):
+            self._is_in_plain_text = True
+            self._update_buttons()
+
     def _activate(self, field: RichTextEdit) -> None:
         self._active = field
+        self._is_in_plain_text = False
         for signal in (field.cursorPositionChanged, field.changed):
             signal.connect(self._update_buttons, Qt.ConnectionType.UniqueConnection)
         self._update_buttons()
@@ -184,12 +194,13 @@ class EditorArea(EditorHost):
             "source": field.is_source,
         }
         for name, widget in self._buttons.items():
-            widget.setEnabled(not field.is_source or name in ("image", "undo", "source"))
+            applies = not field.is_source or name in ("image", "undo", "source")
+            widget.setEnabled(applies and not self._is_in_plain_text)
             widget.setCheckable(name in checked)
             widget.setChecked(checked.get(name, False))
         for number, action in enumerate(self._table_menu.actions()):
             action.setEnabled(bool(number) == (cursor.currentTable() is not None))
-        if not self._tab_stop.isEnabled():
+        if not (self._tab_stop.isEnabled() or self._is_in_plain_text):
             self._set_tab_stop(self._buttons["source"])
 
     def _set_tab_stop(self, stop: QPushButton) -> None:

@@ -6,6 +6,7 @@ from functools import partial
 from PySide6.QtWidgets import QMenu
 
 from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
+from lms_desktop.client.courses.file_requirements import requires_code
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.grades import GradingList
 from lms_desktop.client.programming.running import read_stored_program
@@ -60,7 +61,9 @@ class CodeActions:
         stored = self._viewer.stored_files
         has_program = stored is not None and any(is_program(file.name) for file in stored.files)
         self._run_button.setVisible(has_program)
-        self._edit.setVisible((self._has_suite or has_program) and self._grading_list.course.is_staff)
+        asks_for_program = requires_code(self._grading_list.row.content.required_files)
+        is_programming = self._has_suite or has_program or asks_for_program
+        self._edit.setVisible(is_programming and self._grading_list.course.is_staff)
         self._grade.setVisible(self._has_suite)
 
     async def _load_suite(self) -> CodeTestSuite:

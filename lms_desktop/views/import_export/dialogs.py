@@ -133,6 +133,7 @@ class CourseImportDialog(_CourseFileDialog):
         self._chooser.hide()
         self.error_banner.set_message("")
         self._choice = None
+        self.set_title(_("Import course"))
         self.status.setText(_("Reading {name} ...").format(name=source.name))
         self.show_progress()
         self.tasks.start(self._read(source), key="read", on_error=self.show_error)
@@ -178,6 +179,7 @@ class CourseImportDialog(_CourseFileDialog):
         self.preview.table.setFocus()
 
     async def _choose_lessons(self, lessons: Sequence[LessonChoice]) -> list[int]:
+        self.set_title(_("Import lessons"))
         await self.session.refresh_settings()
         if not self.session.supports(_LICENSED_QUESTION):
             raise InvalidInputError(
@@ -238,7 +240,7 @@ class CourseImportDialog(_CourseFileDialog):
             self._options.hide()
             self.cancel_button.hide()
             relabel(self.submit_button, _("Close"))
-            self.show_report(_("The course was imported, with these further problems."), problems)
+            self.show_report(_("The import finished, with these further problems."), problems)
         elif self._choice is not None:
             self.messages.success(_("Lessons imported. Publish their drafts on the Plan tab."))
             self.accept()

@@ -32,7 +32,6 @@ from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
-    PageDialog,
 )
 from lms_desktop.views.courses.posting import PostedItem, post_to_courses
 from lms_desktop.views.courses.publishing import PublishDialog, cancel_schedule, format_release_warning
@@ -49,7 +48,6 @@ from lms_desktop.views.widgets.notifications import ToastAction
 _DIALOGS: dict[ItemKind, Callable[..., PublishDialog]] = {
     ItemKind.SECTION: SectionDialog,
     ItemKind.SUBHEADING: partial(SectionDialog, is_subheading=True),
-    ItemKind.PAGE: PageDialog,
     ItemKind.FILE: EditFilesDialog,
     ItemKind.LINK: LinkDialog,
 }
@@ -71,6 +69,8 @@ class PlanActions:
         """Open the form for a new item."""
         if kind is ItemKind.FILE:
             self.add_files((), place)
+        elif kind is ItemKind.PAGE:
+            self._context.navigate(Route("new_page", self._course, _("New page"), place))
         elif kind in _DIALOGS:
             self._open_dialog(_DIALOGS[kind], place, None)
         else:
@@ -86,7 +86,7 @@ class PlanActions:
     def _open_dialog(self, create: Callable[..., PublishDialog], place: Placement, *old: object) -> Any:
         page = self._page
         dialog = create(page, self._context, self._course, *old, page.refresh)
-        dialog.place = place
+        dialog.publisher.place = place
         dialog.reopen = lambda: isValid(page) and bool(self._open_dialog(create, place, *old))
         dialog.open()
         return dialog
@@ -96,6 +96,9 @@ class PlanActions:
         old: object = item.draft
         if item.is_coursework:
             self._context.navigate(dataclasses.replace(item_route(self._plan, item), name="edit_coursework"))
+            return
+        if item.kind is ItemKind.PAGE:
+            self._context.navigate(Route("edit_page", self._course, _("Edit page"), item.plan_id))
             return
         if item.record and item.is_heading:
             old = await get_section(self._session, course=self._course, section=item.record)
@@ -140,38 +143,32 @@ class PlanActions:
 
     def for_items(self, items: Sequence[PlanItem]) -> MenuActions:
         """Return the commands that apply to at least one of `items`."""
-        published = [item for item in items if item.record and not item.archived]
-        scheduled = [item for item in items if item.scheduled_at is not None]
-        supports_quizzes = supports_quiz_drafts(self._session)
-        changeable = [item for item in items if supports_quizzes or item.kind is not ItemKind.QUIZ]
+        delete_text = _("&Delete ...") if len(items) == 1 else _("&Delete drafts ...")
         commands = (
-            (_("&Publish now"), self.publish, [item for item in items if item.draft and not item.solves]),
-            (
-                _("&Schedule ..."),
-                self._schedule,
-                [item for item in items if item.draft]
-                if any(item.draft and not item.solves for item in changeable)
-                else [],
-            ),
-            (
-                _("Post to another course ..."),
-                self._post,
-                [item for item in items if not item.archived and (len(items) > 1 or item.is_heading)],
-            ),
-            (
-                _("&Unpublish"),
-                self.unpublish,
-                [*published, *scheduled] if any(item in published for item in changeable) else [],
-            ),
-            (_("&Archive"), self.archive, [item for item in published if not item.is_heading]),
+            (_("&Publish now"), self.publish, _publishable(items)),
+            (_("&Schedule ..."), self._schedule, self._schedulable(items)),
+            (_("Post to another course ..."), self._post, _postable(items)),
+            (_("&Unpublish"), self.unpublish, self._unpublishable(items)),
+            (_("&Archive"), self.archive, [item for item in _published(items) if not item.is_heading]),
             (_("Un&archive"), self.archive, [item for item in items if item.archived]),
-            (
-                _("&Delete ...") if len(items) == 1 else _("&Delete drafts ..."),
-                self.delete,
-                [item for item in items if item.draft or item.is_erased],
-            ),
+            (delete_text, self.delete, [item for item in items if item.draft or item.is_erased]),
         )
         return {text: self._start(action, targets) for text, action, targets in commands if targets}
+
+    def _has_drafts(self, item: PlanItem) -> bool:
+        """Return whether the school can schedule and unpublish this kind of item."""
+        return item.kind is not ItemKind.QUIZ or supports_quiz_drafts(self._session)
+
+    def _schedulable(self, items: Sequence[PlanItem]) -> list[PlanItem]:
+        if not any(map(self._has_drafts, _publishable(items))):
+            return []
+        return [item for item in items if item.draft]
+
+    def _unpublishable(self, items: Sequence[PlanItem]) -> list[PlanItem]:
+        published = _published(items)
+        if not any(map(self._has_drafts, published)):
+            return []
+        return published + [item for item in items if item.scheduled_at is not None]
 
     # Publishing
 
@@ -315,3 +312,17 @@ class PlanActions:
             None if undo is None else ToastAction(_("&Undo"), lambda: self._context.run_in_background(undo()))
         )
         self._context.messages.success(text, action=action)
+
+
+def _published(items: Sequence[PlanItem]) -> list[PlanItem]:
+    return [item for item in items if item.record and not item.archived]
+
+
+def _publishable(items: Sequence[PlanItem]) -> list[PlanItem]:
+    """Solutions are released one by one, after a warning."""
+    return [item for item in items if item.draft and not item.solves]
+
+
+def _postable(items: Sequence[PlanItem]) -> list[PlanItem]:
+    """A single item has a command of its own, which also sets its dates."""
+    return [item for item in items if not item.archived and (len(items) > 1 or item.is_heading)]

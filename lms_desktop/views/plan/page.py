@@ -181,7 +181,9 @@ class PlanPage(Page):
 
     def _update_toolbar(self) -> None:
         can_edit, selection = self.plan.can_edit, self.list.selection
-        self._select_all.setVisible(can_edit)
+        self._select_all.setVisible(can_edit and bool(self.plan.items))
+        for control in (self._search, self._filter):
+            control.setVisible(bool(self.plan.items))
         self._select_all.setChecked(bool(selection))
         for widget in (self._add_section, self._add_item):
             widget.setVisible(can_edit and not selection)

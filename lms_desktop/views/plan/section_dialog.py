@@ -44,7 +44,7 @@ class SectionDialog(PublishDialog):
         self.title.setPlaceholderText(_("Homework") if is_subheading else _("Week 1"))
         self.text = ContentEditor(context, course, "section_dialog.text", _("Summary"), initial.text)
         self.add(form_field(_("&Title"), self.title), form_field(_("Summary (optional)"), self.text))
-        FormAutosave(self, context, f"{self.autosave_key}/{is_subheading:d}")
+        FormAutosave(self, context, f"{self.publisher.autosave_key}/{is_subheading:d}")
 
     async def submit_form(self) -> None:
         content = replace(
@@ -53,4 +53,4 @@ class SectionDialog(PublishDialog):
         if isinstance(self._old, SectionRow):
             await edit_section(self.session, section=self._old, content=content)
         else:
-            await self.publish_or_save(content)
+            await self.publisher.publish_or_save(content)

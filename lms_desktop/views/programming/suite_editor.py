@@ -58,6 +58,7 @@ from lms_desktop.views.widgets.dialogs import (
     text_edit,
 )
 from lms_desktop.views.widgets.import_preview import ImportPreview
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
 
 _KINDS = {
@@ -104,8 +105,8 @@ class CaseListEditor(QWidget):
         self._hidden = check_box("suite.hidden", _("Hidden from students"))
         self._solution = check_box("suite.solution", _("Students write this file themselves"))
         self._solution.clicked.connect(self._set_solution)
-        self._text = text_edit("suite.text", _("Input"), "", 240)
-        self._expected = text_edit("suite.expected", _("Expected output"), "", 240)
+        self._text = text_edit("suite.text", _("Input"), "", 120)
+        self._expected = text_edit("suite.expected", _("Expected output"), "", 120)
         for edit in (self._text, self._expected):
             use_code_font(edit)
             edit.textChanged.connect(self._on_edit)
@@ -125,7 +126,7 @@ class CaseListEditor(QWidget):
             vbox(
                 hbox(name, script, points, stretch=0),
                 hbox(text, expected),
-                vbox(self._hidden, self._solution, self._any_order, gap=0),
+                FlowLayout(self._hidden, self._solution, self._any_order, align_left=True),
                 stretch=1,
             )
         )
@@ -134,7 +135,7 @@ class CaseListEditor(QWidget):
         panes = hbox(left, self._form, gap=16, stretch=1, margins=(0, 12, 0, 0))
         panes.setStretch(0, 1)
         self.setLayout(panes)
-        self.setMinimumHeight(420)
+        self.setMinimumHeight(290)
         self.set_cases(cases, 0)
 
     def register_files(self, cases: Sequence[CodeTest]) -> None:
@@ -267,7 +268,7 @@ class SuiteForm(QWidget):
         entries.append(("files", "upload", _("From files ..."), partial(self._choose_files)))
         entries.append(("folder", "upload", _("From a folder ..."), partial(self._choose_folder)))
         self._editor = CaseListEditor(
-            suite.cases or [_placeholder()], menu_button("suite.add", _("&Add"), entries)
+            suite.cases or [_placeholder()], menu_button("suite.add", _("Add"), entries)
         )
         self._total = label("", "muted", wrap=True)
         self._editor.input_changed.connect(self._show_total)
@@ -461,6 +462,7 @@ class SuiteDialog(Dialog):
         title = _("Python tests for “{title}”").format(title=row.content.title)
         super().__init__(page, "suite", title, _("Save"), page.messages, risk="visible", width=1100)
         form = SuiteForm(self, page.context, row.course, row.content, suite, is_published=True)
+        form.setMinimumHeight(500)
         self.add(form)
         self.on_submit = partial(form.save, row.assignment)
         FormAutosave(self, page.context, str(row.assignment))

@@ -207,7 +207,9 @@ class FormAutosave(QObject):
             for name, (field, _field_accessor) in self._fields.items()
             if isinstance(field, QComboBox)
         }
-        context.run_in_background(self._load(form.tasks.running if isinstance(form, Dialog) else (), lists))
+        running = form.tasks.running if isinstance(form, Dialog) else ()
+        self.restoring: asyncio.Task[None] = context.run_in_background(self._load(running, lists))
+        """Ends once any earlier input is back in the form."""
 
     def stop(self) -> None:
         """Ignore the form from now on."""

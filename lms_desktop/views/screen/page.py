@@ -76,6 +76,7 @@ class PageContext:
     session: Session
     messages: Notifier
     navigate: Callable[[Route], None]
+    go_back: Callable[[], None]
     refresh_status: Callable[[], None]
     reload_inbox: Callable[[], Coroutine[Any, Any, object]]
     preferences: Preferences

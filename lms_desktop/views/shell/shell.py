@@ -110,6 +110,7 @@ class Shell(QWidget):
             session,
             messages,
             navigate=self.navigate,
+            go_back=self.go_back,
             refresh_status=self.refresh_status,
             reload_inbox=self._load_inbox,
             preferences=preferences,

@@ -48,6 +48,8 @@ PAGES = {
     "read_status": ("courses.submission_list", "ReadStatusPage"),
     "announcements": ("courses.announcements", "AnnouncementsPage"),
     "revision": ("courses.versions", "RevisionPage"),
+    "new_page": ("plan.page_editor", "PageEditor"),
+    "edit_page": ("plan.page_editor", "PageEditor"),
     "material": ("plan.material_page", "MaterialPage"),
     "attachments": ("viewer.file_pages", "AssignmentFilesPage"),
     "version": ("submissions.submission_files", "SubmissionFilesPage"),

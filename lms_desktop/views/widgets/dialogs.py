@@ -191,6 +191,7 @@ class Dialog(QDialog):
         self.setWindowTitle(title)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self.setMinimumWidth(min(width, self._available_size().width()))
+        self._title_label = label(title, "title", wrap=True)
         self.messages = messages
         self.tasks = TaskScope(messages)
         self.on_submit: Callable[[], Awaitable[Any]] | None = None
@@ -215,7 +216,7 @@ class Dialog(QDialog):
             for keys in ("Ctrl+Return", "Ctrl+Enter"):
                 shortcut(self, keys, self.submit_button.click)
         self.footer = hbox(*hint, None, self.cancel_button, self.submit_button)
-        self.header = hbox(label(title, "title", wrap=True), stretch=0)
+        self.header = hbox(self._title_label, stretch=0)
         self._messages = _MessageArea()
         self._messages.box.setContentsMargins(0, GAP, 0, 0)
         self._messages.box.addWidget(self.error_banner)
@@ -226,6 +227,12 @@ class Dialog(QDialog):
         self.setLayout(vbox(self.header, self._form, 4, self._bottom, gap=GAP, margins=margins, stretch=1))
         install_session_shortcuts(self)
         self.finished.connect(lambda _result: self.tasks.cancel())
+
+    def set_title(self, title: str) -> None:
+        """Change the title in the dialog, on its window and for screen readers."""
+        self._title_label.setText(title)
+        self.setWindowTitle(title)
+        self.setAccessibleName(title)
 
     def add(self, *items: LayoutItem) -> None:
         """Append widgets, layouts or spacing to the dialog's body."""

@@ -14,9 +14,10 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.views.widgets.common import Banner, hbox, named, vbox
+from lms_desktop.views.widgets.common import Banner, named, vbox
 from lms_desktop.views.widgets.dialogs import check_box
 from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 
 class DueDateEdit(QDateTimeEdit):
@@ -185,7 +186,7 @@ class PublishTimeField(QWidget):
         super().__init__()
         self.enabled = check_box(name, text, checked=scheduled_at is not None)
         self.at = DueDateEdit(f"{name}.at", _("Publish on"), zone, scheduled_at or default_publish_time(zone))
-        self.setLayout(hbox(self.enabled, self.at, None))
+        self.setLayout(vbox(FlowLayout(self.enabled, self.at, align_left=True)))
         self.at.setVisible(scheduled_at is not None)
         self.enabled.toggled.connect(self.at.setVisible)
 

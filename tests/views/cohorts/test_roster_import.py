@@ -6,12 +6,12 @@ import pytest
 from PySide6.QtCore import Qt
 
 from lms_desktop.client.cohorts.cohorts import link_cohort
-from lms_desktop.client.courses.course import list_courses, unenrol
+from lms_desktop.client.courses.course import create_course, list_courses, unenrol
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.session import Role
 from lms_desktop.school.cohorts.cohorts import list_cohorts
-from lms_desktop.school.courses.courses import list_members
+from lms_desktop.school.courses.courses import Course, list_members
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.views.accessibility import find_label_problems
@@ -107,6 +107,28 @@ def test_instructor_enrols_students_from_a_roster(open_app, tmp_path: Path) -> N
     omar.wait_for_text("No active account: Nils Holm.")
     omar.press("enrol_dialog.ok")
     assert student.person in {row.person for row in omar.run(session.query(list_members, course))}
+
+
+def test_enrol_finds_a_class_by_name_and_enrols_it(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    course = omar.run(create_course(session, Course("History", "HIS", ""))).record_id
+    cohort, *_others = omar.run(session.query(list_cohorts))
+    omar.window.shell.navigate(Route("course", course))
+    omar.press("course.setup.enrol")
+    classes = omar.find("enrol_dialog.classes")
+    for search, is_hidden in (("11z", True), (cohort.title.lower(), False)):
+        omar.type("enrol_dialog.search", search)
+        assert classes.isRowHidden(0) is is_hidden
+    classes.item(0).setCheckState(Qt.CheckState.Checked)
+    omar.dialog("enrol_dialog").reject()
+
+    omar.press("course.setup.enrol")
+    assert omar.find("enrol_dialog.ok").text() == f"&Enrol {len(cohort.members)} students"
+    omar.press("enrol_dialog.ok")
+    enrolled = {row.person for row in omar.run(session.query(list_members, course)) if not row.staff}
+    assert enrolled == set(cohort.members)
+    assert course in omar.run(session.query(list_cohorts))[0].courses
 
 
 NEXT_YEAR = "Name,Class,Role\nMia Larsen,11A,student\nNils Holm,10A,student\nAda Berg,10B,student\n"

@@ -28,7 +28,7 @@ from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import add_item
-from tests.views.coursework.pages import open_coursework, switch_to
+from tests.views.coursework.pages import manage, open_coursework, switch_to
 from tests.views.grading.test_grading_page import (
     GradingScenario,
     committed_rows,
@@ -178,7 +178,7 @@ def test_duplicated_assignment_is_a_draft_with_its_rubric(grader: Actor, scenari
     room, omar, run = scenario.classroom, scenario.classroom.instructor, grader.run
     run(rubrics.save_rubric(omar, course=room.course, assignment=room.assignment, rubric=RUBRIC))
     original = open_coursework(grader, room.assignment, Tab.SETTINGS).work.content
-    grader.press("coursework.duplicate")
+    manage(grader, "duplicate")
     (draft,) = run(drafts.list_drafts(omar, course=room.course))
     assert draft.content.title == f"{original.title} (copy)"
     assert run(load_rubric(omar, course=room.course, assignment=draft.number)) == RUBRIC

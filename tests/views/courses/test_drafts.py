@@ -9,7 +9,7 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details
-from tests.views.coursework.pages import switch_to
+from tests.views.coursework.pages import manage, switch_to
 
 
 @pytest.mark.smoke
@@ -28,7 +28,7 @@ def test_draft_can_be_saved_scheduled_published_and_unpublished(open_app) -> Non
     omar.press("coursework.save_draft")
     assert (len(course_details(omar).drafts), course_details(omar).assignments) == (1, ())
 
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.schedule")
     time_edit = omar.find("coursework.schedule.at")
     default_time = time_edit.dateTime()
@@ -39,15 +39,15 @@ def test_draft_can_be_saved_scheduled_published_and_unpublished(open_app) -> Non
     omar.press("coursework.ok")
     omar.wait_for_text("Scheduled for tomorrow, 08:00")
 
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.schedule")
     omar.press("coursework.ok")
     (item,) = course_details(omar).assignments
     assert (item.content.title, course_details(omar).drafts) == ("Candles", ())
 
     switch_to(omar, Tab.SETTINGS)
-    omar.press("coursework.unpublish")
+    manage(omar, "unpublish")
     assert (len(course_details(omar).drafts), course_details(omar).assignments) == (1, ())
-    omar.press("coursework.delete")
+    manage(omar, "delete")
     omar.press("bulk_dialog.ok")
     assert course_details(omar).drafts == ()

@@ -73,6 +73,8 @@ def test_a_student_practises_an_imported_lesson(
     dialog = open_archive(omar, bank, archive)
     omar.wait_for_text("Lessons shown: 3.")
     assert find_label_problems(dialog) == []
+    assert dialog.windowTitle() == "Import lessons"
+    assert "Import course" not in omar.visible_text(dialog)
     choose_lessons(omar, "signs algebra")
     omar.wait_for_text("Items for students: 0. Drafts, which only instructors see: 1.")
     omar.wait_for_text("recomputing (−4)³ does not give 64")
@@ -80,7 +82,7 @@ def test_a_student_practises_an_imported_lesson(
     omar.press("course_import.ok", settle=False)
     omar.wait_until_closed("course_import")
     omar.wait_for_text("Publish their drafts on the Plan tab.")
-    assert imported_names(omar, bank) == ["Practice (cube1a)"]
+    assert imported_names(omar, bank) == ["1. Practice"]
 
     drafts = omar.run(load_records(bank.session, QuizDraft, course=bank.course))
     (draft,) = (record for record in drafts if record.content.title == "Lesson 1 Signs")
@@ -107,7 +109,7 @@ def test_importing_a_lesson_again_adds_only_what_is_new(omar: Actor, bank: ItemB
         assert [row.status for row in dialog.preview.rows].count(ImportStatus.UNCHANGED) == unchanged
         omar.press("course_import.ok", settle=False)
         omar.wait_until_closed("course_import")
-    assert imported_names(omar, bank) == ["Practice (cube1a)", "Practice (sum1a)"]
+    assert imported_names(omar, bank) == ["1. Practice", "1. Practice"]
 
 
 def test_the_banks_import_can_be_cancelled(omar: Actor, bank: ItemBank, archive: Path) -> None:

@@ -8,10 +8,9 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
-from lms_desktop.views.courses.material_dialogs import PageDialog
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import DAY_MS
-from tests.views.course_page import course_details, trigger_menu_item
+from tests.views.course_page import add_item, course_details, edit_item, trigger_menu_item
 
 
 @pytest.mark.parametrize("is_early", [True, False])
@@ -25,22 +24,21 @@ def test_solutions_are_private_until_they_are_released(open_app, is_early: bool)
     omar.settle()
     warning = "Students have until" if is_early else "all extensions have passed"
 
-    dialog = PageDialog(omar.page, omar.page.context, number, None, omar.page.refresh)
-    dialog.open()
+    add_item(omar, "Page")
+    editor = omar.page
     omar.type("page_dialog.title", "Answered")
     omar.type("page_dialog.text", "42")
-    omar.wait_until(lambda: dialog.solutions.assignment.count() == 2)
-    dialog.solutions.assignment.setCurrentIndex(1)
-    omar.wait_until(lambda: dialog.submit_button.text() == "Save &privately")
-    save_as_draft = dialog.findChild(QPushButton, "page_dialog.save_draft")
+    omar.wait_until(lambda: editor.solutions.assignment.count() == 2)
+    editor.solutions.assignment.setCurrentIndex(1)
+    omar.wait_until(lambda: editor.submit_button.text() == "Save &privately")
+    save_as_draft = editor.findChild(QPushButton, "page_dialog.save_draft")
     for choice in (0, 1):
-        dialog.solutions.assignment.setCurrentIndex(choice)
+        editor.solutions.assignment.setCurrentIndex(choice)
         assert save_as_draft.isHidden() is bool(choice)
     omar.press("page_dialog.schedule")
     assert warning in omar.visible_text(omar.dialog("schedule_dialog"))
     omar.dialog("schedule_dialog").reject()
     omar.press("page_dialog.ok")
-    omar.wait_until_closed("page_dialog")
     (draft,) = course_details(omar).drafts
     assert course_details(omar).materials == ()
 
@@ -72,16 +70,12 @@ def test_marking_a_scheduled_page_as_solutions_warns_about_its_release(open_app)
     omar.window.shell.navigate(Route("course", number, "Sums"))
     omar.settle()
 
-    dialog = PageDialog(
-        omar.page, omar.page.context, number, course_details(omar).drafts[0], omar.page.refresh
-    )
-    dialog.open()
-    omar.wait_until(lambda: dialog.solutions.assignment.count() == 2)
-    dialog.solutions.assignment.setCurrentIndex(1)
+    editor = edit_item(omar, "Key")
+    omar.wait_until(lambda: editor.solutions.assignment.count() == 2)
+    editor.solutions.assignment.setCurrentIndex(1)
     omar.press("page_dialog.save_draft")
     assert "Students have until" in omar.visible_text(omar.dialog("schedule_dialog"))
     omar.press("schedule_dialog.ok")
-    omar.wait_until_closed("page_dialog")
     (draft,) = course_details(omar).drafts
     assert draft.row.scheduled_at
     assert draft.content.solutions

@@ -30,3 +30,22 @@ def save_and_return(actor: Actor) -> None:
     actor.press("coursework.ok")
     assert not actor.page.editor.error_banner.text()
     actor.press("header.back")
+
+
+def manage(actor: Actor, command: str) -> None:
+    """Choose a command, such as "unpublish", from the item's menu."""
+    actor.find("coursework.more").menu().aboutToShow.emit()
+    actor.choose_menu_item("coursework.more", f"coursework.{command}")
+    actor.settle()
+
+
+def tab_titles(actor: Actor) -> list[str]:
+    actor.settle()
+    return [actor.page.tabs.tabText(tab) for tab in Tab if actor.page.tabs.isTabVisible(tab)]
+
+
+def choose_submission_type(actor: Actor, text: str) -> None:
+    switch_to(actor, Tab.SETTINGS)
+    field = actor.find("coursework.submission_type")
+    field.setCurrentText(text)
+    field.activated.emit(field.currentIndex())

@@ -20,7 +20,7 @@ from tests.support.exams import open_exam
 from tests.support.quiz_items import sample_quiz
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import open_coursework, open_new, switch_to
+from tests.views.coursework.pages import manage, open_coursework, open_new, switch_to
 
 
 @pytest.fixture
@@ -124,7 +124,7 @@ def test_reopening_says_that_the_closing_date_still_applies(omar: Actor, home: i
     assignment = omar.run(course.add_assignment(staff, course=home, content=content)).record_id
     omar.run(close_assignment(staff, assignment=assignment))
     open_coursework(omar, assignment, Tab.SETTINGS)
-    omar.press("coursework.close")
+    manage(omar, "close")
     omar.wait_for_text("“Lenses” is still closed")
 
 
@@ -151,7 +151,7 @@ def test_an_extension_clears_the_refusal_of_closed_work(omar: Actor, home: int, 
     mia.window.shell.navigate(Route("assignment", assignment))
     mia.type("submission.answer", "Light bends.")
     open_coursework(omar, assignment, Tab.SETTINGS)
-    omar.press("coursework.close")
+    manage(omar, "close")
     mia.press("submission.submit_answer")
     mia.wait_for_text("Ask your instructor to reopen it")
     mia.settle()
@@ -169,7 +169,7 @@ def test_a_waiting_student_follows_a_quiz_that_is_published_again(omar: Actor, h
     mia.window.shell.navigate(Route("assignment", quiz.assignment))
     mia.wait_for_text("Attempts used")
     open_coursework(omar, quiz.assignment, Tab.SETTINGS)
-    omar.press("coursework.unpublish")
+    manage(omar, "unpublish")
     omar.wait_until(lambda: omar.page.work.quiz_draft)
     mia.wait_for_text("Your instructor has unpublished this")
     assert "Attempts used" not in mia.visible_text()

@@ -6,6 +6,7 @@ from unittest.mock import patch
 import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint
+from PySide6.QtGui import QAction
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.prompts import Response
@@ -35,7 +36,14 @@ from tests.support.quiz_items import sample_quiz
 from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import open_coursework, open_new, switch_to
+from tests.views.coursework.pages import (
+    choose_submission_type,
+    manage,
+    open_coursework,
+    open_new,
+    switch_to,
+    tab_titles,
+)
 
 
 @pytest.fixture
@@ -55,7 +63,7 @@ def test_one_button_publishes_every_tab_and_a_failed_course_can_be_retried(omar:
     editor = open_new(omar, home)
     switch_to(omar, Tab.RUBRIC)
     omar.find("rubric.criteria").set_criteria(format_rubric(RUBRIC))
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.selected")
     omar.wait_for_text("not secret")
     omar.type("coursework.students.search", "mia")
@@ -81,7 +89,7 @@ def test_one_button_publishes_every_tab_and_a_failed_course_can_be_retried(omar:
         assert row.content.due == due + days * DAY_MS
         assert run(load_rubric(staff, course=number, assignment=row.assignment)).points == RUBRIC.points
 
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.everyone")
     omar.press("coursework.ok")
     assert all(row.is_outstanding for row in omar.page.submission_list.statuses)
@@ -123,7 +131,7 @@ def test_rescaled_quiz_is_reviewed_in_its_new_points(omar: Actor, open_app) -> N
     mia.run(attempt.submit())
     omar.press("monitor.release")
     omar.press("release.ok")
-    switch_to(omar, Tab.SCORES)
+    switch_to(omar, Tab.RESULTS)
     omar.wait_for_text("Mean 20 and median 20, out of 20 points")
     mia.window.shell.navigate(Route("quiz_review", quiz))
     mia.wait_for_text("Attempt 1: 20 of 20 points")
@@ -198,23 +206,23 @@ def test_quiz_is_unpublished_edited_and_scheduled_on_its_page(omar: Actor) -> No
     staff = omar.window.session
     quiz = omar.run(open_exam(staff, first_course(omar), key=sample_quiz("numeric", "essay")))
     open_coursework(omar, quiz.assignment, Tab.SETTINGS)
-    omar.press("coursework.unpublish")
+    manage(omar, "unpublish")
     omar.wait_until(lambda: omar.page.work.quiz_draft)
     editor = switch_to(omar, Tab.QUESTIONS)
     assert len(editor.questions.entries) == 2
     assert not omar.page.tabs.isTabVisible(Tab.ATTEMPTS)
     assert "to release" not in omar.visible_text()
 
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.schedule")
     publish_at = omar.run(staff.now_ms()) // HOUR_MS * HOUR_MS + 2 * HOUR_MS
     editor.audience.schedule.at.set_timestamp(publish_at)
     omar.press("coursework.ok")
     omar.wait_for_text("copied when this quiz was scheduled")
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     assert omar.page.work.scheduled_at == publish_at
 
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.schedule")
     omar.press("coursework.ok")
     omar.wait_until(lambda: omar.page.work.row)
@@ -278,7 +286,7 @@ def test_opening_selected_work_clears_its_notification_without_naming_the_studen
 def test_unpublishing_reports_no_error(omar: Actor) -> None:
     sent = omar.run(drafts.publish(omar.window.session, course=first_course(omar), content=LAB))
     open_coursework(omar, sent.record_id, Tab.SETTINGS)
-    omar.press("coursework.unpublish")
+    manage(omar, "unpublish")
     assert not any("not on this computer" in message.text for message in omar.window.messages.history)
 
 
@@ -297,3 +305,46 @@ def test_draft_that_was_deleted_meanwhile_can_be_restored_with_the_input(omar: A
         omar.press("coursework.save_draft")
         assert (omar.page.work.content.title, omar.page.work.content.text) == ("Mine", "Saved")
         assert "was deleted" not in omar.visible_text()
+
+
+def test_python_tests_are_offered_only_once_the_instructor_asks_for_a_program(omar: Actor) -> None:
+    content = replace(LAB, title="Python in the history of computing", text="Discuss main.py and its tests.")
+    essay = omar.run(
+        drafts.publish(omar.window.session, course=first_course(omar), content=content)
+    ).record_id
+    omar.window.shell.navigate(Route("grading", essay))
+    omar.settle()
+    assert not any(action.isVisible() for action in omar.page.findChildren(QAction, "grading.more.tests"))
+    open_coursework(omar, essay)
+    assert tab_titles(omar) == ["Submissions", "Details", "Rubric", "Settings"]
+
+    choose_submission_type(omar, "A Python program")
+    assert "Python tests" in tab_titles(omar)
+    choose_submission_type(omar, "Files")
+    assert "Python tests" not in tab_titles(omar)
+    assert not omar.page.editor.has_changes
+
+    choose_submission_type(omar, "A Python program")
+    omar.press("coursework.ok")
+    omar.press("header.back")
+    assert omar.page.findChild(QAction, "grading.more.tests").isVisible()
+    open_coursework(omar, essay)
+    assert "Python tests" in tab_titles(omar)
+
+
+def test_an_ordinary_quiz_has_five_tabs_and_no_exam_controls(omar: Actor) -> None:
+    quiz = omar.run(open_exam(omar.window.session, first_course(omar), key=sample_quiz("numeric")))
+    open_coursework(omar, quiz.assignment, Tab.ATTEMPTS)
+    assert tab_titles(omar) == ["Attempts", "Results", "Submissions", "Details", "Settings"]
+    for name in ("start", "collect", "end"):
+        assert not omar.page.findChild(QWidget, f"monitor.{name}").isVisible()
+    manage(omar, "history")
+    assert len(omar.find("versions.table").rows.rows) == 1
+
+
+def test_the_header_of_a_draft_says_when_it_opens(omar: Actor) -> None:
+    staff, home = omar.window.session, first_course(omar)
+    content = replace(LAB, opens=omar.run(staff.now_ms()) + 30 * DAY_MS)
+    sent = omar.run(drafts.save_draft(staff, course=home, content=content))
+    omar.window.shell.navigate(Route("coursework", home, "", sent.record_id))
+    omar.wait_for_text("·  opens ")

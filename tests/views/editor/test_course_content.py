@@ -21,7 +21,6 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.text.html_blocks import Span
 from lms_desktop.text.markdown import IMAGE_URL
 from lms_desktop.views.courses.announcements import AnnouncementDialog
-from lms_desktop.views.courses.material_dialogs import PageDialog
 from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.viewer.rich_text_view import RichTextView
@@ -29,6 +28,7 @@ from tests.support.disk_scan import find_secrets, samples
 from tests.support.images import png
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor
+from tests.views.course_page import open_new_page
 from tests.views.screen.test_unsaved_work import open_form
 
 
@@ -147,7 +147,7 @@ def test_pasted_html_reaches_no_server_and_no_file_but_words_own(
     (folder := tmp_path / "msohtmlclip1").mkdir()
     (folder / "clip_image001.png").write_bytes(png(1))
     (tmp_path / "private.png").write_bytes(png(2))
-    editor = open_form(omar, PageDialog, None).text
+    editor = open_new_page(omar).text
     with socket.create_server(("127.0.0.1", 0)) as server:
         remote = f"http://127.0.0.1:{server.getsockname()[1]}/a"
         (data := QMimeData()).setHtml(
@@ -170,7 +170,7 @@ def test_pasted_html_reaches_no_server_and_no_file_but_words_own(
 
 
 def test_a_50_megapixel_paste_and_a_dropped_document_lose_no_input(omar: Actor, tmp_path: Path) -> None:
-    editor = open_form(omar, PageDialog, None).text
+    editor = open_new_page(omar).text
     omar.type("page_dialog.text", "Mine")
     (bitmap := QImage(10_000, 5_000, QImage.Format.Format_RGB32)).fill(Qt.GlobalColor.darkGreen)
     QApplication.clipboard().setImage(bitmap)

@@ -24,7 +24,7 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import open_coursework, save_and_return, switch_to
+from tests.views.coursework.pages import manage, open_coursework, save_and_return, switch_to
 from tests.views.gradebook import test_gradebook
 from tests.views.gradebook.test_gradebook import enter, mia, select
 
@@ -183,10 +183,10 @@ def test_archiving_is_previewed_and_graded_work_cannot_be_unpublished(omar) -> N
     row = graded(omar).assignment
     assert row is not None
     open_coursework(omar, row.assignment, Tab.SETTINGS)
-    omar.press("coursework.unpublish")
+    manage(omar, "unpublish")
     omar.wait_for_text("already counts in students' grades")
     for answer, archived in (("cancel", False), ("ok", True)):
-        omar.press("coursework.archive")
+        manage(omar, "archive")
         assert previewed(omar) == ("18 / 20", "–", "88% (B)", "80% (B)")
         omar.press(f"grade_changes.{answer}")
         assert omar.run(course.get_assignment(omar.window.session, row.assignment)).archived == archived
@@ -204,7 +204,7 @@ def test_scheduling_work_after_its_due_date_is_previewed(omar) -> None:
         return next(draft for draft in rows if draft.content.title == content.title)
 
     omar.window.shell.navigate(Route("coursework", number, item=saved().number))
-    switch_to(omar, Tab.ASSIGN)
+    switch_to(omar, Tab.SETTINGS)
     omar.press("coursework.schedule")
     omar.find("coursework.schedule.at").set_timestamp(content.due + DAY)
     for answer, scheduled_at in (("cancel", None), ("ok", content.due + DAY)):

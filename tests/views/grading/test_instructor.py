@@ -146,7 +146,7 @@ def test_course_is_set_up_through_dialogs(omar: Actor, tmp_path: Path) -> None:
         for item in (people.item(number) for number in range(people.count()))
         if isinstance(item, QListWidgetItem) and item.checkState() == Qt.CheckState.Checked
     ]
-    assert checked == ["Zofia Nowak  (zofia)"]
+    assert checked == ["Zofia Nowak  (zofia)  ·  10A"]
     omar.press("enrol_dialog.ok", settle=False)
     omar.wait_until_closed("enrol_dialog")
     omar.wait_until(lambda: "Zofia Nowak" in [row.name for row in omar.page.table.rows.rows])

@@ -139,8 +139,9 @@ def test_items_are_added_in_place(omar: Actor, tmp_path: Path) -> None:
 def test_undo_reopens_a_discarded_page(omar: Actor) -> None:
     add_item(omar, "Page")
     omar.type("page_dialog.title", "Cells")
-    submit(omar, "page_dialog", "cancel")
+    omar.press("page_dialog.cancel")
     undo(omar)
+    omar.settle()
     assert omar.find("page_dialog.title").text() == "Cells"
 
 
@@ -331,3 +332,10 @@ def test_quiz_fits_a_window_that_becomes_narrow(omar: Actor, open_app) -> None:
     side_by_side = mia.page.minimumSizeHint().width()
     mia.window.resize(683, 384)
     mia.wait_until(lambda: mia.page.minimumSizeHint().width() < min(side_by_side, 683))
+
+
+def test_a_section_counts_neither_items_nor_drafts_among_its_subheadings(omar: Actor) -> None:
+    fill(omar, "ONE a", drafts.save_draft)
+    subheading = Section("Homework", is_subheading=True)
+    omar.run(drafts.save_draft(omar.window.session, course=omar.page.course_id, content=subheading))
+    assert "1 item, 1 draft," in row_of(omar, "ONE").main.accessibleName()

@@ -10,6 +10,7 @@ from lms_desktop.assessment.code_tests import MAX_SUITE_BYTES, CaseKind, CodeTes
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, drafts
+from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
@@ -29,7 +30,7 @@ from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.tutor.tutor import question_draft_names
 from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER
 from lms_desktop.demo.school import submit_file
-from lms_desktop.school.courses.assignments import Assignment, GradingType, list_assignments
+from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
@@ -41,7 +42,7 @@ from tests.support.programs import write_files
 from tests.support.small_school.programming import seed_programming
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.coursework.pages import switch_to
+from tests.views.coursework.pages import choose_submission_type, switch_to
 from tests.views.grading.test_grading_page import GradingScenario, grader, intervals, scenario, school
 
 __all__ = ["grader", "intervals", "scenario", "school"]
@@ -60,6 +61,17 @@ def open_page(actor: Actor, route: Route) -> None:
     actor.settle()
 
 
+def open_tests(grader: Actor) -> None:
+    """Make the assignment that is being graded ask for a program, and open its tests."""
+    session, assignment = grader.page.session, grader.page.assignment_id
+    row = grader.run(get_assignment(session, assignment))
+    if not row.content.required_files:
+        content = replace(row.content, required_files=(RequiredFile(("*.py", "*.sql")),))
+        grader.run(edit_assignment(session, assignment=assignment, replaces=row.revision, content=content))
+        grader.settle()
+    grader.choose_menu_item("grading.more", "grading.more.tests")
+
+
 def autograde(grader: Actor, assignment: int) -> list[int | None]:
     """Autograde, leave the dialog open and return everybody's points."""
     open_page(grader, Route("grading", assignment))
@@ -71,7 +83,7 @@ def autograde(grader: Actor, assignment: int) -> list[int | None]:
 
 @pytest.mark.smoke
 def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tmp_path) -> None:
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     grader.type("suite.text", "2")
     grader.type("suite.expected", "4")
     grader.press("suite.validate")
@@ -80,7 +92,7 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
     grader.press("suite.remove")
     assert find_label_problems(grader.dialog("suite")) == []
     grader.dialog("suite").close()
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     grader.wait_for_text("unsaved changes were restored")
     (tmp_path / "main.py").write_text("print(2 * int(input()))")
     grader.choose_menu_item("suite.add", "suite.add.files")
@@ -98,7 +110,7 @@ def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tm
 
 
 def test_imported_tests_replace_the_blank_one_and_get_readable_names(grader: Actor, tmp_path) -> None:
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     (tmp_path / "list_test.py").write_text("class TestList:\n    def test_empty_list(self): pass")
     grader.choose_menu_item("suite.add", "suite.add.files")
     grader.choose_file(tmp_path / "list_test.py")
@@ -121,6 +133,7 @@ def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading
     grader.run(drafts.save_draft(session, course=course, content=content))
     (draft,) = grader.run(drafts.list_drafts(session, course=course))
     grader.page.context.navigate(Route("coursework", course, item=draft.number))
+    choose_submission_type(grader, "A Python program")
     switch_to(grader, Tab.TESTS)
     grader.type("suite.expected", "Hello")
     grader.press("coursework.ok")
@@ -367,7 +380,7 @@ def test_a_resubmission_replaces_only_an_automatic_grade(grader, scenario, assig
 def test_editor_keeps_imports_intact_and_notices_a_colleagues_save(grader, scenario, tmp_path) -> None:
     where = {"course": scenario.classroom.course, "assignment": scenario.classroom.assignment}
     source = "price = '5\xa0€'\n"
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     grader.choose_menu_item("suite.add", "suite.add.unit")
     assert [case.name for case in grader.find("suite.cases").cases] == ["test_1.py"]
     for name in ("test_1.py", "data.py"):
@@ -405,10 +418,10 @@ def test_a_folder_is_previewed_and_saved_byte_for_byte(grader: Actor, scenario, 
         grader.choose_file(tmp_path / "course")
         grader.press("suite_import.ok")
 
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     import_folder()
     grader.dialog("suite").close()
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     grader.wait_for_text("Add them again: data/large.bin")
     import_folder()
     for row in (2, 3):
@@ -435,7 +448,7 @@ def test_a_query_gets_its_rows_from_the_model_solution(grader: Actor, scenario, 
     room = scenario.classroom
     write_files(tmp_path, {"answer.sql": "select n + n from t"})
     grader.run(submit_file(room.students[0], room.assignment, tmp_path / "answer.sql"))
-    grader.choose_menu_item("grading.more", "grading.more.tests")
+    open_tests(grader)
     grader.choose_menu_item("suite.add", "suite.add.query")
     grader.type("suite.text", "create table t(n); insert into t values (21)")
     grader.choose_menu_item("suite.add", "suite.add.solution")

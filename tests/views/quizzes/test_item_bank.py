@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from PIL import Image
+from PySide6.QtCore import QPoint
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizSettings
@@ -215,3 +216,23 @@ def test_the_bank_follows_a_key_rotation_and_can_be_erased(school, run, bank: It
     run(erase(ines, entries=[record.row.position], reason="Copyright"))
     run(bank.load())
     assert bank.items == {}
+
+
+def test_formatting_is_disabled_in_an_accepted_answer_and_new_rows_move_no_button(omar: Actor) -> None:
+    omar.choose_menu_item("bank.new", "bank.new.short_answer")
+    dialog, subscript = omar.dialog("item_dialog"), omar.find("item_dialog.text.subscript")
+    dialog.activateWindow()
+    for field, is_enabled in (("answers.1.text", False), ("answers.1.feedback", True)):
+        widget = omar.find(f"item_dialog.{field}")
+        widget.setFocus()
+        omar.wait_until(widget.hasFocus)
+        assert subscript.isEnabled() is is_enabled
+
+    def positions() -> list[QPoint]:
+        omar.settle()
+        return [widget.mapToGlobal(QPoint()) for widget in (subscript, dialog.submit_button)]
+
+    before = positions()
+    for _row in range(12):
+        omar.press("item_dialog.answers.add", settle=False)
+    assert positions() == before

@@ -219,7 +219,7 @@ def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Se
     omar.press("grading.release")
     confirm(omar, "release")
     omar.press("grading.quiz")
-    omar.page.tabs.setCurrentIndex(1)
+    omar.page.tabs.setCurrentIndex(Tab.RESULTS)
     assert omar.find("analysis.chart.0").bars[0][:2] == ("Lisboa", 1)
     omar.press("analysis.correct")
     omar.type("item_dialog.answers.1.text", "Lisboa")
@@ -244,7 +244,7 @@ def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Se
 
 def open_correction(omar: Actor, kind: str) -> ItemDialog:
     publish(omar, kind)
-    omar.page.tabs.setCurrentIndex(1)
+    omar.page.tabs.setCurrentIndex(Tab.RESULTS)
     omar.press("analysis.correct")
     return omar.find("item_dialog")
 
@@ -323,7 +323,7 @@ def test_corrected_key_previews_and_applies_the_scores_of_an_update_too(
 ) -> None:
     submit_before_an_update(omar, mia, monkeypatch, "Porto", "1")
     omar.press("grading.quiz")
-    switch_to(omar, Tab.ANALYSIS)
+    switch_to(omar, Tab.RESULTS)
     omar.press("analysis.correct")
     omar.type("item_dialog.answers.1.text", "Lisboa")
     omar.press("item_dialog.ok", settle=False)
@@ -344,7 +344,7 @@ def test_corrected_key_reaches_the_bank_unless_that_was_edited(omar: Actor, is_e
     if is_edited:
         omar.run(bank.change({question: replace(ITEMS["algebraic"], text="Another question")}))
     omar.settle()
-    omar.page.tabs.setCurrentIndex(1)
+    omar.page.tabs.setCurrentIndex(Tab.RESULTS)
     omar.press("analysis.correct")
     omar.type("item_dialog.answers.1.text", "2(x+3)")
     confirm(omar, "item_dialog")

@@ -10,12 +10,13 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.views.courses.material_dialogs import PageDialog, SolutionsField
+from lms_desktop.views.courses.material_dialogs import SolutionsField
 from lms_desktop.views.screen.page import Route
 from tests.client.folders import write_tree
 from tests.views.actor import Actor
+from tests.views.course_page import open_new_page
 from tests.views.coursework.pages import open_coursework
-from tests.views.screen.test_unsaved_work import OpenApp, escape, navigate, open_form, publish, sign_out
+from tests.views.screen.test_unsaved_work import OpenApp, escape, navigate, publish, sign_out
 from tests.views.submissions.test_projects import listed_files
 
 
@@ -32,21 +33,20 @@ def edit(actor: Actor, assignment: int, **changes: str) -> Any:
 def test_restored_solutions_stay_private(open_app: OpenApp, monkeypatch: pytest.MonkeyPatch) -> None:
     omar = open_app("A").sign_in("omar")
     assignment = publish(omar)
-    page = open_form(omar, PageDialog, None)
+    page = open_new_page(omar)
     page.title.setText("Answered")
     page.text.set_value("42")
     page.solutions.assignment.setCurrentText("Planets")
-    selection, course = page.solutions.value, page.course
-    escape(page)
+    selection, course = page.solutions.value, page.course_id
+    omar.press("header.back")
     edit(omar, assignment, title="Renamed")
-    page = open_form(omar, PageDialog, None)
+    page = open_new_page(omar)
     assert (page.solutions.value, page.solutions.assignment.currentText()) == (selection, "Renamed")
-    escape(page)
+    omar.press("header.back")
 
     monkeypatch.setattr(SolutionsField, "_load", lambda _self: asyncio.sleep(0))  # the list never arrives
-    open_form(omar, PageDialog, None)
+    open_new_page(omar)
     omar.press("page_dialog.ok")
-    omar.wait_until_closed("page_dialog")
     details = omar.run(courses_api.load_course_details(omar.window.session, course=course))
     assert "Answered" not in [material.content.title for material in details.materials]
     assert [draft.content.solutions for draft in details.drafts if draft.content.title == "Answered"] == [

@@ -26,12 +26,13 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.dialogs import StaffDialog
-from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog, PageDialog
+from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import desktop_activity
 from lms_desktop.views.widgets.dialogs import Dialog
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import open_new_page
 from tests.views.school import get_demo_person, open_session
 
 OpenApp = Callable[[str], Actor]
@@ -191,13 +192,13 @@ def test_draft_says_that_it_is_local_and_discard_can_be_undone(open_app: OpenApp
 
 def test_lists_and_files_are_restored_but_secrets_are_not(open_app: OpenApp, tmp_path: Path) -> None:
     omar = open_app("A").sign_in("omar")
-    page = open_form(omar, PageDialog, None)
+    page = open_new_page(omar)
     page.text.set_value("42")
     page.solutions.assignment.setCurrentIndex(1)
-    escape(page)
-    page = open_form(omar, PageDialog, None)
+    omar.press("header.back")
+    page = open_new_page(omar)
     assert (page.text.value(), page.solutions.assignment.currentIndex()) == ("42", 1)
-    page.cancel_button.click()
+    omar.press("page_dialog.cancel")
 
     staff = open_form(omar, StaffDialog)
     before = staff.choices.selected_people()

@@ -119,8 +119,8 @@ class OATutorCollection:
         category = "/".join(part.replace("/", "-") for part in (TITLE, choice.course, choice.title))
         settings = LessonSettings(category, not self._plans[key].keeps_option_order, self._skills)
         first = len(self._questions)
-        for problem in self._problems[key]:
-            self._questions += convert_problem(self._files, problem, settings)
+        for number, problem in enumerate(self._problems[key], 1):
+            self._questions += convert_problem(self._files, problem, settings, number)
         usable = [index for index in range(first, len(self._questions)) if self._questions[index].item]
         entry = SourceItem("/".join(key), Kind.QUIZ, choice.title, groups=[QuizGroup(tuple(usable))])
         entry.quiz = QuizDraft(choice.title, plan=QuizPlan(settings=QuizSettings(practice=True)))

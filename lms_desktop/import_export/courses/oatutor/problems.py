@@ -4,6 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.items import PracticeHint, QuizItem, item_image
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, WeightedAnswer
@@ -38,9 +40,13 @@ class ListedProblem:
     content: OATutorProblem
     steps: Sequence[str]
 
+    @property
+    def title(self) -> str:
+        return clean_title(replace_tex(self.content.title), 100)
+
     def label(self, name: str) -> str:
-        """Return its title with the name of a folder. Many problems have the same title."""
-        return f"{clean_title(replace_tex(self.content.title), 100)} ({clean_title(name, 80)})"
+        """Return its title with the name of a folder, by which a report leads to the files at fault."""
+        return f"{self.title} ({clean_title(name, 80)})"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,11 +59,12 @@ class LessonSettings:
 
 
 def convert_problem(
-    files: OATutorFiles, problem: ListedProblem, lesson: LessonSettings
+    files: OATutorFiles, problem: ListedProblem, lesson: LessonSettings, number: int
 ) -> list[ConvertedItem]:
     """Return a question per step, or one entry without a question that says why the problem is held back.
 
-    Steps build on each other, so a fault in one holds back all of them.
+    Steps build on each other, so a fault in one holds back all of them. Many problems have the same title,
+    so questions are named with `number`, the problem's position in its lesson, and their step: "3.2 Title".
     """
     questions = [
         convert_item(problem.label(step), partial(_convert_step, files, problem, step, lesson))
@@ -68,7 +75,13 @@ def convert_problem(
         reasons.append(_("It has no steps."))
     if reasons:
         return [ConvertedItem(problem.label(problem.name), None, tuple(dict.fromkeys(reasons)))]
-    return questions
+    named = []
+    for step, question in enumerate(questions, 1):
+        assert question.item is not None
+        position = f"{number}.{step}" if len(questions) > 1 else f"{number}."
+        name = f"{position} {problem.title}".strip()
+        named.append(question._replace(item=replace(question.item, name=name)))
+    return named
 
 
 def _convert_step(
@@ -111,7 +124,6 @@ class _StepConverter:
         return QuizItem(
             "\n\n".join(filter(None, paragraphs)),
             body,
-            name=self._problem.label(name),
             category=self._lesson.category,
             hints=tuple(converted for hint in hints for converted in self._convert_hint(hint, variables)),
             skills=tuple(dict.fromkeys(map(_skill_name, self._lesson.skills.get(name, ())))),

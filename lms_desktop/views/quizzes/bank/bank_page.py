@@ -152,7 +152,8 @@ class ItemBankPage(Page):
         count = len(self._selected_ids())
         self._edit_button.setEnabled(count == 1)
         self._more.setEnabled(count > 0)
-        self._export_button.setEnabled(bool(self.bank.questions))
+        for widget in (self._edit_button, self._more, self._export_button):
+            widget.setVisible(bool(self.bank.questions))
 
     def _edit(self) -> None:
         if row := self.browser.table.selected_row():

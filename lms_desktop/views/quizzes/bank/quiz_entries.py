@@ -30,7 +30,17 @@ from lms_desktop.views.quizzes.bank.browser import (
 )
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, button, hbox, icon_button, label, named, vbox
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    EmptyState,
+    button,
+    hbox,
+    icon_button,
+    label,
+    named,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -119,6 +129,8 @@ class QuizEntriesField(QWidget):
         self.table.setMinimumHeight(240)
         self.table.row_activated.connect(self._edit)
         self.table.row_selected.connect(self._update_buttons)
+        hint = _("Write a question, take some from the bank, or let each attempt draw its own.")
+        self._empty = Card(EmptyState("question", _("No questions yet"), hint))
         self._summary, self._problem = label("", "muted"), Banner()
         self._row_buttons = (
             icon_button("edit", "coursework.edit", _("Edit"), self._edit),
@@ -141,7 +153,7 @@ class QuizEntriesField(QWidget):
         self.setLayout(
             vbox(
                 hbox(*add_buttons, None, *self._row_buttons),
-                self.table,
+                vbox(self.table, self._empty),
                 self._summary,
                 self._problem,
                 margins=(0, 12, 0, 0),
@@ -176,6 +188,9 @@ class QuizEntriesField(QWidget):
             plan_slots(plan, items)
         except InvalidQuizError as error:
             problem = str(error) if self.entries else ""
+        self._empty.setVisible(not self.entries)
+        for widget in (self.table, self._summary, *self._row_buttons):
+            widget.setVisible(bool(self.entries))
         self._problem.set_message(problem, "warning")
         self._summary.setText(plan_summary(plan, items))
         self._update_buttons()

@@ -39,10 +39,15 @@ class SettingsFields(QWidget):
         self.flags = {name: FlagInput(f"{prefix}.{name}", _(title)) for name, title in SETTING_TITLES.items()}
         for name, box in self.flags.items():
             box.setChecked(getattr(settings, name))
-        numbers = (
-            form_field(field.accessibleName(), field) for field in (self.minutes, self.attempts, self.counted)
+        counted = form_field(_("Score to keep"), self.counted)
+        self.setLayout(
+            vbox(
+                hbox(form_field(self.minutes.accessibleName(), self.minutes), None),
+                hbox(form_field(_("Attempts allowed"), self.attempts), counted, None, gap=12),
+                vbox(*self.flags.values(), gap=0),
+                gap=12,
+            )
         )
-        self.setLayout(vbox(hbox(*numbers, gap=12), vbox(*self.flags.values(), gap=0), gap=12))
 
     def value(self) -> QuizSettings:
         """Return the settings as entered."""

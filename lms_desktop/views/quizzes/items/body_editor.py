@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from msgspec.structs import astuple, replace
-from PySide6.QtCore import Signal
+from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QCheckBox, QGridLayout, QWidget
 
 from lms_desktop.assessment.prompts import MAX_PARTS
@@ -22,10 +22,13 @@ from lms_desktop.views.widgets.common import (
     icon_button,
     label,
     named,
+    scroll_into_view,
     vbox,
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import form_field
+
+LAYOUT_DELAY_MS = 30
 
 
 class ItemTextEdit(RichTextEdit):
@@ -184,6 +187,7 @@ class RowsEditor(QWidget):
     def _on_add(self) -> None:
         self._append(self._empty)
         self.rows[-1][1][self._columns[0].attribute].setFocus()
+        QTimer.singleShot(LAYOUT_DELAY_MS, self, lambda: scroll_into_view(self.window(), self._add))
 
     def _remove(self, index: int) -> None:
         records = self._records()

@@ -26,6 +26,7 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
+    ScrollPage,
     clear_layout,
     hbox,
     label,
@@ -36,6 +37,9 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import make_completer
 
+CHROME_HEIGHT = 290  # pixels of the dialog around its tabs
+MIN_TAB_HEIGHT = 260
+MAX_TAB_HEIGHT = 640
 FEEDBACK_TITLES = {
     "feedback": N_("For every answer"),
     "correct_feedback": N_("For a correct answer"),
@@ -130,7 +134,12 @@ class ItemDialog(Dialog):
             (_("Preview"), (self._preview,)),
         )
         for title, parts in tabs:
-            self.tabs.addTab(wrap_layout(vbox(*parts, None, gap=12, margins=(0, 12, 0, 0))), title)
+            page = ScrollPage(*parts, None, gap=12, padding=0)
+            page.body.setContentsMargins(0, 12, 8, 0)
+            self.tabs.addTab(page, title)
+        # The tabs scroll instead of growing, so that the dialog and its buttons stay where they are.
+        room = self._available_size().height() - CHROME_HEIGHT
+        self.tabs.setFixedHeight(min(max(room, MIN_TAB_HEIGHT), MAX_TAB_HEIGHT))
         self.tabs.currentChanged.connect(self._update_preview)
         self.editor = EditorArea(context, course, self.text, self.tabs)
         self.editor.images = {image.name: image.data for image in item.images}

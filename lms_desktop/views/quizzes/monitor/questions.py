@@ -72,9 +72,9 @@ class AnalysedQuestion:
 
 
 class ItemAnalysisTab(QWidget):
-    """Lists a quiz's questions, and charts the answers to the selected one."""
+    """Lists a quiz's questions below `overview`, and charts the answers to the selected one."""
 
-    def __init__(self, page: Page, scorer: QuizScorer) -> None:
+    def __init__(self, page: Page, scorer: QuizScorer, overview: QWidget) -> None:
         super().__init__()
         self._page, self._scorer = page, scorer
         self._results: QuizResults
@@ -124,9 +124,9 @@ class ItemAnalysisTab(QWidget):
         splitter = make_splitter(
             "analysis.split",
             _("Questions and answers"),
-            self.table,
+            wrap_layout(vbox(overview, self.table, stretch=1)),
             wrap_layout(details),
-            sizes=[540, 500],
+            sizes=[600, 440],
             gap=12,
         )
         hint = _(

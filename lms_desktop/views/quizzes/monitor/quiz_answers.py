@@ -322,6 +322,10 @@ def _describe_key(body: ItemBody) -> str:
 
 def _describe(attempt: ScoredAttempt, zone: str) -> str:
     """Return what a grader should know about how these answers arrived and were scored."""
+    return "\n".join([*_describe_arrival(attempt, zone), *_describe_scoring(attempt)])
+
+
+def _describe_arrival(attempt: ScoredAttempt, zone: str) -> list[str]:
     history = attempt.history
     version = attempt.version
     notes = []
@@ -343,6 +347,11 @@ def _describe(attempt: ScoredAttempt, zone: str) -> str:
         notes.append(_("Received: {time}.").format(time=format_exact_time(version.received, zone)))
     if history.is_start_missing:
         notes.append(_("Its start was lost in a system recovery, so the time limit cannot be checked."))
+    return notes
+
+
+def _describe_scoring(attempt: ScoredAttempt) -> list[str]:
+    notes = []
     if attempt.kept_total is not None:
         text = _("The points below would give a different total. This attempt keeps its saved total.")
         notes.append(text)
@@ -350,4 +359,4 @@ def _describe(attempt: ScoredAttempt, zone: str) -> str:
         notes.append(_("This attempt would score differently now. Its saved points are shown."))
     if attempt.is_kept:
         notes.append(_("To preview and accept the new score, choose Monitor and results."))
-    return "\n".join(notes)
+    return notes

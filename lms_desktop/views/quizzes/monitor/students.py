@@ -27,7 +27,7 @@ from lms_desktop.views.quizzes.monitor.dialogs import (
     send,
 )
 from lms_desktop.views.screen.page import Page, Route
-from lms_desktop.views.widgets.common import Banner, button, label, vbox
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -128,7 +128,7 @@ class StudentMonitor(QWidget):
             "monitor.students",
             _("Students"),
             [
-                Column(_("Student"), lambda row: row.grading.name, 150, strong=True, presorted=True),
+                Column(_("Student"), lambda row: row.grading.name, 190, strong=True, presorted=True),
                 Column(_("Status"), lambda row: row.status[0], 130, tone=lambda row: row.status[1]),
                 Column(_("Computer"), lambda row: row.computer, 95),
                 Column(
@@ -186,14 +186,14 @@ class StudentMonitor(QWidget):
             self._start,
             self._add,
             self._set_extra,
-            self._collect,
-            self._end,
             self._reopen,
-            self._clear,
+            self._end,  # In an ordinary quiz these two come and go, so they are last.
+            self._collect,
             align_left=True,
         )
+        toolbar = hbox(actions, self._clear, stretch=0)
         self.setLayout(
-            vbox(actions, self._offline, self._lost, self.table, self._hint, margins=(0, 12, 0, 0), stretch=3)
+            vbox(toolbar, self._offline, self._lost, self.table, self._hint, margins=(0, 12, 0, 0), stretch=3)
         )
 
     async def show_results(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
@@ -219,7 +219,8 @@ class StudentMonitor(QWidget):
         rows = [self._row(row, attempts.get(row.student), names) for row in self._results.grading_list.rows]
         self.table.set_rows(rows)
         for number, column in enumerate(self.table.rows.columns):  # leaves room for the notes
-            self.table.setColumnHidden(number, column.right and not any(map(column.text, rows)))
+            is_optional = column.right or column.title == _("Computer")
+            self.table.setColumnHidden(number, is_optional and not any(map(column.text, rows)))
         offline = _(
             "Not enough computers are online. Students who have started can continue; your actions wait."
         )
@@ -288,12 +289,14 @@ class StudentMonitor(QWidget):
         settings, is_instructor = self._results.quiz.settings, self._results.grading_list.course.is_staff
         selected = self.table.selected_rows()
         is_timed = any(row.remaining_ms is not None for row in self.table.rows.rows)
+        can_end = any(map(self._can_end, self.table.rows.rows))
+        is_running = settings.exam_mode or any(row.is_open for row in self.table.rows.rows)
         for action, is_offered, students in (
             (self._start, settings.exam_mode and is_instructor, self._targets(self._can_start)),
             (self._add, settings.minutes or is_timed, self._targets(lambda row: row.is_running)),
             (self._set_extra, settings.minutes and is_instructor, selected),
-            (self._collect, True, self._targets(lambda row: row.is_disconnected)),
-            (self._end, True, self._targets(self._can_end)),
+            (self._collect, is_running, self._targets(lambda row: row.is_disconnected)),
+            (self._end, is_running or can_end, self._targets(self._can_end)),
             (self._reopen, not settings.practice, self._targets(lambda row: row.is_submitted)),
             (self._clear, selected, selected),
         ):

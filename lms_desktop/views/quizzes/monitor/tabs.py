@@ -21,6 +21,7 @@ from lms_desktop.views.widgets.bar_chart import BarChart, percent_histogram
 from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, wrap_layout
 
 POLL_MS = 3_000
+CHART_HEIGHT = 110  # pixels, which leaves most of the tab to the questions
 
 
 class QuizResultTabs:
@@ -44,13 +45,13 @@ class QuizResultTabs:
             on_click=lambda: self.tasks.start(self._offer_new_scores(), busy=self._regrade),
         )
         self.kept_scores = Banner(action=self._regrade)
-        self.students, self.questions = StudentMonitor(page), ItemAnalysisTab(page, self._scoring.scorer)
-        self._summary, self._scores = (
-            label("", "muted", wrap=True),
-            BarChart("monitor.scores", _("Scores (%)")),
-        )
-        self._scores.setMinimumHeight(260)
-        self.scores = Card(label(_("Scores (%)"), "section"), self._summary, self._scores)
+        self._summary = label("", "muted", wrap=True)
+        self._scores = BarChart("monitor.scores", _("Scores (%)"))
+        self._scores.setFixedHeight(CHART_HEIGHT)
+        heading = hbox(label(_("Scores (%)"), "strong"), self._summary, gap=12, stretch=1)
+        scores = Card(heading, self._scores, gap=4, padding=12)
+        self.students = StudentMonitor(page)
+        self.questions = ItemAnalysisTab(page, self._scoring.scorer, scores)
         self._polling: asyncio.Task[None] | None = None
         self._timer = QTimer(page, interval=POLL_MS)
         self._timer.timeout.connect(self._poll)
@@ -81,6 +82,7 @@ class QuizResultTabs:
         self.release.setEnabled(drafts > 0)
         possible = results.grading_list.row.content.points or results.key.points
         self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
+        self._scores.setVisible(bool(points))
         self._summary.setText(
             _("Mean {mean} and median {median}, out of {possible} points").format(
                 mean=format_points(round(fmean(points))),
