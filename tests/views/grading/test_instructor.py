@@ -14,6 +14,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import FillScrollArea
 from tests.views.actor import Actor
@@ -321,5 +322,5 @@ def test_gradebook_page_matches_client_data(omar: Actor) -> None:
     book = omar.run(load_gradebook(omar.window.session, course=card.course))
     displayed = omar.page.table.rows.rows
     assert [line.name for line in displayed] == [line.name for line in book.lines]
-    header = omar.page.table.rows.headerData(2, Qt.Orientation.Horizontal)
+    header = omar.page.table.rows.headerData(FIRST_ITEM_COLUMN, Qt.Orientation.Horizontal)
     assert book.columns[0].title in header
