@@ -39,6 +39,8 @@ from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.theme import COURSE_COLOURS, course_role
 
+LONG_LIST_HEIGHT = 280  # pixels, for lists of a whole class
+
 
 class CourseDialog(FormDialog):
     """Creates or edits a course. `course` is its id, or 0 until it has been created."""
@@ -152,7 +154,7 @@ class EnrolDialog(FormDialog):
         )
         self._available: frozenset[int] = frozenset()
         self.choices.changed.connect(self._on_selection_changed)
-        self.choices.list.setMinimumHeight(280)
+        self.choices.list.setMinimumHeight(LONG_LIST_HEIGHT)
         self.cohorts = _CohortPicker(course)
         self.cohorts.input_changed.connect(self._on_selection_changed)
         search = self.choices.search
@@ -344,6 +346,8 @@ class GroupDialog(FormDialog):
         self.assistants = PeoplePicker(
             "group_dialog.assistants", _("Teaching assistants"), _("No teaching assistants are available.")
         )
+        for picker in (self.students, self.assistants):
+            picker.list.setMinimumHeight(LONG_LIST_HEIGHT)
         for bulk_button in (self.assistants.paste, self.assistants.select_all):
             bulk_button.hide()  # Not needed for a short list. Keep its space so that the lists align.
             policy = bulk_button.sizePolicy()

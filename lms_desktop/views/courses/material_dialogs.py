@@ -171,6 +171,7 @@ class MaterialFilesDialog(PublishDialog):
 
     async def _recheck(self, unchecked: Sequence[Path]) -> None:
         async with self._turn:
+            await self._inspect(unchecked)
             await self._forget_added()
             current = {}
             for material in tuple(self._materials):
@@ -184,7 +185,6 @@ class MaterialFilesDialog(PublishDialog):
                     for material in self._current_materials()
                 ]
             )
-            await self._inspect(unchecked)
 
     async def _inspect(self, paths: Sequence[Path]) -> None:
         new_materials, errors = await api.prepare_materials(paths)
@@ -391,7 +391,7 @@ class LinkDialog(PublishDialog):
         self._old = old
         self._initial = initial = old.content if old else Material("")
         self.link = line_edit("link_dialog.link", _("Web address"), initial.link, limits.MAX_LINK_LENGTH)
-        self.link.setPlaceholderText("https://scratch.mit.edu")
+        self.link.setPlaceholderText("https://")
         self.title = line_edit("link_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         hint = _("Students see the address before it opens in their browser.")
         self.solutions = SolutionsField(self.publisher, initial.solutions)

@@ -88,7 +88,8 @@ class PeoplePicker(QWidget):
             self.list.addItem(_make_item(choice, choice.checked))
         self.list.blockSignals(False)
         if choices:
-            self.list.setCurrentRow(0)
+            first_checked = next((row for row, choice in enumerate(choices) if choice.checked), 0)
+            self.list.setCurrentRow(first_checked)  # scrolls to it
         self._filter(self.search.text())
         self._on_selection_changed()
 

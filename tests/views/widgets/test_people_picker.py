@@ -83,3 +83,11 @@ def test_ambiguous_name_lists_candidates_without_checking_them(people: PeoplePic
     assert people.selected_people() == (4,)
     people.list.item(3).setCheckState(Qt.CheckState.Unchecked)
     assert people.candidates.item(4).checkState() == Qt.CheckState.Unchecked
+
+
+def test_a_long_list_of_people_opens_at_the_one_who_is_selected(qtbot) -> None:
+    picker = PeoplePicker("picker", "Students", "")
+    qtbot.addWidget(picker)
+    picker.show()
+    picker.set_choices([PersonChoice(n, f"Student {n}", f"s{n}", checked=n == 30) for n in range(40)])
+    assert picker.list.viewport().rect().intersects(picker.list.visualItemRect(picker.list.item(30)))
