@@ -68,6 +68,7 @@ TWO_COLUMN_MIN_WIDTH = 760
 ICON_SIZE = 30
 TILE_WIDTH = 110
 MAX_QUESTIONS = 6
+MAX_READ_FEEDBACK = 3
 SAFE_STORAGE_NODES = 3
 
 
@@ -105,7 +106,7 @@ class DashboardPage(Page):
         self._announcements: Sequence[AnnouncementRow] = ()
         self._last_rendered: tuple[int, tuple[object, ...]] | None = None
         self._colours: api.CourseColours = {}
-        self._top = vbox(gap=12)
+        self._top = wrap_layout(vbox(gap=12))
         self._announcement_cards = MasonryLayout(min_width=MIN_MAIN_WIDTH)
         self._main = MasonryLayout(min_width=MIN_MAIN_WIDTH)
         self._side = MasonryLayout(min_width=MIN_SIDE_WIDTH)
@@ -145,10 +146,11 @@ class DashboardPage(Page):
         for card in (*main, *side):
             if isinstance(card, ListCard):
                 card.rows.grow_to(shown.get(card.rows.objectName(), 0))
-        for box, widgets in ((self._top, top), (self._main, main), (self._side, side)):
+        for box, widgets in ((self._top.layout(), top), (self._main, main), (self._side, side)):
             clear_layout(box)
             for widget in widgets:
                 box.addWidget(widget)
+        self._top.setVisible(bool(top))
         self._side_panel.setVisible(bool(side))
 
     def course_icon(self, icon_name: str, course: int) -> QWidget:
@@ -272,7 +274,7 @@ class TeachingDashboard(DashboardPage):
         return list_row(
             f"dashboard.question.{card.question}",
             text,
-            _subtitle(card.course_title, card.name),
+            _subtitle(card.name, card.course_title),
             leading=self.course_icon("question", card.course),
             trailing=(pill(card.age or _("New"), "warning"),),
             accessible_name=_("Unanswered question from {name}, {age}: {text}").format(
@@ -355,10 +357,12 @@ class StudentDashboard(DashboardPage):
             *_list_card("materials", _("New materials"), overview.materials, self._build_material_row),
         ]
         replies = overview.replies
-        feedback_heading = _("New feedback") if overview.unread else _("Feedback")
+        unread = [item for item in overview.feedback if item.has_unread_grade]
+        feedback = unread or overview.feedback[:MAX_READ_FEEDBACK]
+        feedback_heading = _("New feedback") if unread else _("Feedback")
         side = [
             *_list_card("replies", _("New replies"), replies, self._build_reply_row, len(replies)),
-            *_list_card("grades", feedback_heading, overview.feedback, self._build_feedback_row),
+            *_list_card("grades", feedback_heading, feedback, self._build_feedback_row),
         ]
         if overview.due:  # Below the assignments, they would be out of view.
             side += reviews

@@ -32,6 +32,7 @@ from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel
 from lms_desktop.views.widgets.theme import theme
 
 FIRST_ITEM_COLUMN = 1
+TOTAL_WIDTH = 104
 CELL_MARGIN = 3
 LOADING = "…"
 MAX_UNDO = 200
@@ -123,7 +124,13 @@ class GradebookModel(RowsModel[GradebookLine]):
         self.beginResetModel()
         self.book = book
         self.columns = (
-            Column(_("Total"), self._total_text, strong=True, key=lambda line: _sort_key(line.percent)),
+            Column(
+                _("Total"),
+                self._total_text,
+                strong=True,
+                tip=self._total_text,
+                key=lambda line: _sort_key(line.percent),
+            ),
             *(self._item_column(number, item) for number, item in enumerate(book.columns)),
             Column(
                 _("Read"),
@@ -346,6 +353,7 @@ class GradeGrid(QTableView):
                 self.titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
             self.rows.set_columns(book)
             self.titles.fit_titles()
+            self.titles.resizeSection(0, TOTAL_WIDTH)
         self.rows.book = book
         shown = {(line.student, line.name, line.username, line.former): line for line in self.rows.rows}
         lines = {(line.student, line.name, line.username, line.former): line for line in book.lines}

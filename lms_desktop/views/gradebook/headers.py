@@ -25,9 +25,10 @@ def wrap_title(title: str, metrics: QFontMetrics, width: int) -> list[str]:
     What does not fit is elided in the middle, because titles often end in a number.
     """
     lines: list[str] = []
+    limit = width - 1  # Advances are rounded, but eliding measures fractions of a pixel.
     for word in title.split():
         is_last_line = len(lines) == MAX_TITLE_LINES
-        if lines and (is_last_line or metrics.horizontalAdvance(f"{lines[-1]} {word}") <= width):
+        if lines and (is_last_line or metrics.horizontalAdvance(f"{lines[-1]} {word}") <= limit):
             lines[-1] += f" {word}"
         else:
             lines.append(word)

@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QGuiApplication
+from PySide6.QtGui import QFontMetrics, QGuiApplication
 from PySide6.QtTest import QTest
 
 from lms_desktop.cli import verify
@@ -21,6 +21,7 @@ from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
+from lms_desktop.views.gradebook.headers import wrap_title
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
 from tests.e2e.lab import sign_in
@@ -313,3 +314,10 @@ def test_eight_grade_columns_with_whole_titles_fit_a_laptop_screen(omar) -> None
     titles = [" ".join(table.titles.title_lines(section)) for section in sections]
     assert titles == [item.title for item in table.rows.book.columns[:8]]
     assert table.viewport().height() // table.rowHeight(0) >= 13
+
+
+def test_title_that_can_wrap_is_not_elided_at_any_width(themed_app) -> None:
+    metrics = QFontMetrics(themed_app.font())
+    title = "Searching quiz"
+    for width in range(metrics.horizontalAdvance("Searching") + 1, 200):
+        assert " ".join(wrap_title(title, metrics, width)) == title
