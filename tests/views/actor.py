@@ -15,6 +15,7 @@ from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.shell.settings import PinDialog
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.signin.signin import LockView
+from lms_desktop.views.widgets.row_menu import RowMenu
 from tests.views.barrier import wait_for_render
 from tests.views.runner import Runner, visible_text
 from tests.views.school import INTERVALS, current_page, get_demo_person, open_window
@@ -110,6 +111,15 @@ class Actor:
         """Trigger an action in a button's menu. Both are given by object name."""
         menu = self.find(button_name).menu()
         (entry,) = [item for item in menu.actions() if item.objectName() == action]
+        entry.trigger()
+
+    def choose_row_action(self, action: str) -> None:
+        """Open the menu of the page's selected row with Enter, and trigger the action of this object name."""
+        QTest.keyClick(self.page.table, Qt.Key.Key_Return)
+        menu = self.page.table.findChild(RowMenu)
+        assert menu.isVisible()
+        (entry,) = [item for item in menu.actions() if item.objectName() == action]
+        menu.close()
         entry.trigger()
 
     def type(self, name: str, text: str) -> None:

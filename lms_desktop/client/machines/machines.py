@@ -93,10 +93,10 @@ class MachinesOverview:
         if not self.unconfirmed_storage:
             return ""
         return ngettext(
-            "{names} became a storage computer automatically. It must stay on and never be reset. "
-            "Confirm it or choose another.",
-            "{names} became storage computers automatically. They must stay on and never be reset. "
-            "Confirm them or choose others.",
+            "{names} became a storage computer automatically. It should normally stay on, and must never "
+            "be reset. Confirm it or choose another.",
+            "{names} became storage computers automatically. They should normally stay on, and must never "
+            "be reset. Confirm them or choose others.",
             len(self.unconfirmed_storage),
         ).format(names=", ".join(row.name for row in self.unconfirmed_storage))
 
@@ -387,7 +387,10 @@ class LabShutdownCheck:
 
 
 def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> MachineShutdownCheck:
-    """Check whether shutting a machine down would strand work, lose quorum or reduce redundancy."""
+    """Check whether shutting a machine down would strand work, lose quorum or end home access.
+
+    The answer holds for this machine alone: once a storage node is off, the others may be needed.
+    """
     if not machine.online:
         return MachineShutdownCheck(None, "")
     if machine.unsynced:
@@ -401,7 +404,7 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
     if machine.machine == overview.gateway:
         return MachineShutdownCheck(False, _("No: gateway"))
     if machine.storage_node:
-        return MachineShutdownCheck(False, _("No: must stay on"))
+        return MachineShutdownCheck(True, _("Yes, one at a time"))
     return MachineShutdownCheck(True, _("Yes"))
 
 

@@ -314,6 +314,7 @@ class BackupPage(Page):
         self.table.set_rows(backups)
         self.table.fit_to_rows(10)
         self.table.setVisible(bool(backups))
+        self._verify_button.setVisible(bool(backups))
         self._empty_label.setVisible(not backups and self._unreachable.isHidden())
         self._on_selected(self.table.selected_row())
 

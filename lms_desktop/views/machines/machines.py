@@ -14,7 +14,7 @@ from lms_desktop.client.machines.updates import UpdateProgress, format_names, up
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
-from lms_desktop.protocol.local import MachineInfo, TutorState
+from lms_desktop.protocol.local import MachineInfo, NodeStatus, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.school.outcomes import Changes
@@ -29,16 +29,20 @@ from lms_desktop.views.machines.machine_dialogs import (
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Banner,
+    LayoutItem,
+    MenuEntry,
     ScrollPage,
     button,
     hbox,
     label,
+    menu_button,
     relabel,
     set_visible,
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
 REFRESH_INTERVAL_MS = 2000
@@ -93,6 +97,21 @@ def shutdown_badge(machine: MachineInfo, overview: api.MachinesOverview | None) 
     return check.text, "" if check.safe is None else "success" if check.safe else "warning"
 
 
+def _format_divergence(overview: api.MachinesOverview) -> str:
+    names = [item.name for item in overview.machines if item.diverged_at and not item.is_local]
+    if not names or overview.status.majority_rollback is not None:
+        return ""
+    return _(
+        "The records on {names} differ from the other computers. Do not delete the data folder. "
+        "Sign in there as an administrator and rebuild the records from this page."
+    ).format(names=", ".join(names))
+
+
+def _format_tutor_problems(overview: api.MachinesOverview) -> str:
+    tutors = [(item.name, overview.tutor_on(item)) for item in overview.machines]
+    return " ".join(f"{name}: {tutor.message}" for name, tutor in tutors if tutor and str(tutor.message))
+
+
 class MachinesPage(Page):
     """Lists the school's machines, refreshed every two seconds. Only administrators get the actions."""
 
@@ -101,9 +120,58 @@ class MachinesPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._overview: api.MachinesOverview | None = None
-        zone = context.zone
+        self._is_administrator = context.session.person.role == Role.ADMINISTRATOR
         self._summary = label("", "muted")
         self._free_space = label("", "muted", wrap=True)
+        self.table = self._build_table()
+        self.attempts = self._build_attempts_table()
+        self._attempts_title = label(_("Rejected connections"), "section")
+        self._tutors = TutorHostsPanel(context)
+        self.set_content(
+            ScrollPage(
+                self._build_header(),
+                *self._build_notices(),
+                self.table,
+                self._free_space,
+                self._tutors,
+                8,
+                self._attempts_title,
+                self.attempts,
+                None,
+                gap=12,
+            )
+        )
+        self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
+        self._timer.timeout.connect(self.refresh_if_idle)
+        self._timer.start()
+
+    def _build_header(self) -> LayoutItem:
+        title = vbox(label(_("Computers"), "display"), self._summary, gap=2)
+        check = button(
+            _("&Shutdown check"),
+            "machines.shutdown_check",
+            icon_name="power",
+            on_click=self._show_shutdown_check,
+        )
+        if not self._is_administrator:
+            return hbox(title, FlowLayout(check), stretch=1)
+        entries = (
+            ("files", "key", _("Provisioning &files ..."), self._show_files),
+            ("stop", "power", _("S&top background service ..."), self._confirm_stop),
+        )
+        provision = button(
+            _("Create &provisioning file ..."),
+            "machines.provision",
+            kind="primary",
+            icon_name="plus",
+            on_click=self._provision,
+        )
+        return hbox(
+            title, FlowLayout(check, menu_button("machines.more", _("&More"), entries), provision), stretch=1
+        )
+
+    def _build_notices(self) -> tuple[LayoutItem, ...]:
+        """Create the banners and the buttons that appear only when something needs attention."""
         self._alarm = Banner("", "danger")
         self._storage_warning = Banner("", "warning")
         self._divergence = Banner("", "danger")
@@ -121,42 +189,8 @@ class MachinesPage(Page):
             on_click=lambda: self.tasks.start(self._keep_storage(), busy=self._keep_storage_button),
         )
         self._storage_notice = Banner("", "accent", self._keep_storage_button)
-        self._shutdown_check = button(
-            _("&Shutdown check"),
-            "machines.shutdown_check",
-            icon_name="power",
-            on_click=self._show_shutdown_check,
-        )
-        self._files = button(
-            _("Provisioning &files ..."), "machines.files", icon_name="key", on_click=self._show_files
-        )
-        self._rename = button(
-            _("Re&name ..."), "machines.rename", icon_name="edit", on_click=self._show_rename
-        )
-        self._provision_button = button(
-            _("Create &provisioning file ..."),
-            "machines.provision",
-            kind="primary",
-            icon_name="plus",
-            on_click=self._provision,
-        )
-        self._storage_button = button(
-            _("&Use for storage"),
-            "machines.storage_node",
-            icon_name="shield",
-            on_click=self._confirm_storage_role,
-        )
-        self._gpu = button(
-            _("Use as &GPU host"), "machines.gpu", icon_name="tutor", on_click=self._confirm_gpu_host
-        )
-        self._remove = button(
-            _("&Remove ..."), "machines.remove", icon_name="close", on_click=self._confirm_remove
-        )
         self._recover_button = button(
-            _("Recover sc&hool ..."),
-            "machines.restart",
-            icon_name="alert",
-            on_click=self._confirm_recovery,
+            _("Recover sc&hool ..."), "machines.restart", icon_name="alert", on_click=self._confirm_recovery
         )
         self._rebuild = button(
             _("Re&build this computer's records ..."),
@@ -164,10 +198,24 @@ class MachinesPage(Page):
             icon_name="alert",
             on_click=self._confirm_rebuild,
         )
-        self._stop = button(
-            _("S&top background service ..."), "machines.stop", icon_name="power", on_click=self._confirm_stop
+        self._recover_button.hide()
+        self._rebuild.hide()
+        return (
+            self._alarm,
+            self._storage_warning,
+            self._divergence,
+            hbox(self._rebuild, self._recover_button, None),
+            self._clock,
+            self._tutor,
+            self._stopped,
+            self._outdated,
+            self._guest_expiry,
+            self._storage_notice,
         )
-        self.table: Table[MachineInfo] = Table(
+
+    def _build_table(self) -> Table[MachineInfo]:
+        zone = self.context.zone
+        table: Table[MachineInfo] = Table(
             "machines.table",
             _("Computers"),
             [
@@ -229,13 +277,19 @@ class MachinesPage(Page):
                     tip=lambda item: _("Update needed") if self._version_tone(item) else "",
                 ),
                 Column(
-                    _("Address"), lambda item: item.host, 135, tip=lambda item: f"{item.host}:{item.port}"
+                    _("Address"), lambda item: item.host, 110, tip=lambda item: f"{item.host}:{item.port}"
                 ),
+                *([menu_column()] if self._is_administrator else []),
             ],
             identity=lambda item: item.machine,
         )
-        self.table.row_selected.connect(self._on_selected)
-        self.attempts: Table[RejectedConnection] = Table(
+        if self._is_administrator:
+            RowMenu(table, "machines", self._list_actions)
+        return table
+
+    def _build_attempts_table(self) -> Table[RejectedConnection]:
+        zone = self.context.zone
+        return Table(
             "machines.attempts",
             _("Rejected connections"),
             [
@@ -260,55 +314,6 @@ class MachinesPage(Page):
             ],
             identity=lambda item: (item.key, item.address),
         )
-        self._tutors = TutorHostsPanel(context)
-        self._no_attempts = label(_("None since this computer was started."), "muted")
-        head = hbox(
-            vbox(label(_("Computers"), "display"), self._summary, gap=2),
-            FlowLayout(self._shutdown_check, self._files, self._provision_button),
-            stretch=1,
-        )
-        self.set_content(
-            ScrollPage(
-                head,
-                self._alarm,
-                self._storage_warning,
-                self._divergence,
-                hbox(self._rebuild, self._recover_button, None),
-                self._clock,
-                self._tutor,
-                self._stopped,
-                self._outdated,
-                self._guest_expiry,
-                self._storage_notice,
-                FlowLayout(self._rename, self._storage_button, self._gpu, self._remove, self._stop),
-                self.table,
-                self._free_space,
-                self._tutors,
-                8,
-                label(_("Rejected connections"), "section"),
-                self._no_attempts,
-                self.attempts,
-                None,
-                gap=12,
-            )
-        )
-        self._is_administrator = administrator = context.session.person.role == Role.ADMINISTRATOR
-        self._recover_button.setVisible(False)
-        self._rebuild.setVisible(False)
-        for widget in (
-            self._files,
-            self._provision_button,
-            self._rename,
-            self._storage_button,
-            self._gpu,
-            self._remove,
-            self._stop,
-        ):
-            set_visible(widget, administrator)
-        self._on_selected(None)
-        self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
-        self._timer.timeout.connect(self.refresh_if_idle)
-        self._timer.start()
 
     async def load(self) -> None:
         overview = await api.load_overview(self.session)
@@ -327,7 +332,21 @@ class MachinesPage(Page):
 
     def show_machines(self, overview: api.MachinesOverview) -> None:
         """Update the tables, banners and buttons."""
-        self._overview, status = overview, overview.status
+        self._overview = overview
+        self._show_summary(overview)
+        self._show_repair_buttons(overview.status)
+        self._show_warnings(overview)
+        self._show_update(overview.update, is_current=not overview.status.is_cut_off)
+        self.table.set_rows(overview.machines)
+        self.table.fit_to_rows(12)
+        local = next((item.machine for item in overview.machines if item.is_local), None)
+        self._tutors.show_tutors(overview.tutors, local)
+        self.attempts.set_rows(overview.attempts)
+        self.attempts.fit_to_rows(6)
+        self.attempts.setVisible(bool(overview.attempts))
+        self._attempts_title.setVisible(bool(overview.attempts))
+
+    def _show_summary(self, overview: api.MachinesOverview) -> None:
         online = sum(machine.online or machine.rolled_back for machine in overview.members)
         storage_nodes = sum(machine.storage_node for machine in overview.members)
         self._summary.setText(
@@ -337,6 +356,8 @@ class MachinesPage(Page):
                 storage_nodes,
             ).format(on=online, count=len(overview.members), storage_nodes=storage_nodes)
         )
+
+    def _show_repair_buttons(self, status: NodeStatus) -> None:
         holds_lost_entries = status.majority_rollback is not None and status.majority_rollback.is_local
         relabel(
             self._recover_button,
@@ -346,43 +367,16 @@ class MachinesPage(Page):
             (holds_lost_entries or not status.quorum) and not status.is_cut_off and self._is_administrator
         )
         self._rebuild.setVisible(status.needs_rebuild and self._is_administrator)
-        self._alarm.set_message(status.alarm_text, "danger")
+
+    def _show_warnings(self, overview: api.MachinesOverview) -> None:
         others = [machine for machine in overview.machines if not machine.is_local]
+        self._alarm.set_message(overview.status.alarm_text, "danger")
         self._storage_warning.set_message(api.format_storage_warning(others), "warning")
         self._clock.set_message(overview.clock_warning, "warning")
         self._guest_expiry.set_message(overview.guest_warning, "warning")
         self._storage_notice.set_message(overview.storage_notice if self._is_administrator else "")
-        diverged = ", ".join(
-            item.name
-            for item in overview.machines
-            if item.diverged_at and not item.is_local and status.majority_rollback is None
-        )
-        self._divergence.set_message(
-            _(
-                "The records on {names} differ from the other computers. Do not delete the data folder. "
-                "Sign in there as an administrator and rebuild the records from this page."
-            ).format(names=diverged)
-            if diverged
-            else "",
-            "danger",
-        )
-        tutors = [
-            (item.name, str(tutor.message))
-            for item in overview.machines
-            if (tutor := overview.tutor_on(item))
-        ]
-        self._tutor.set_message(" ".join(f"{name}: {text}" for name, text in tutors if text), "warning")
-        self._show_update(overview.update, is_current=not status.is_cut_off)
-        self.table.set_rows(overview.machines)
-        self.table.fit_to_rows(12)
-        self._tutors.show_tutors(
-            overview.tutors, next((item.machine for item in overview.machines if item.is_local), None)
-        )
-        self.attempts.set_rows(overview.attempts)
-        self.attempts.fit_to_rows(6)
-        self.attempts.setVisible(bool(overview.attempts))
-        self._no_attempts.setVisible(not overview.attempts)
-        self._on_selected(self.table.selected_row())
+        self._divergence.set_message(_format_divergence(overview), "danger")
+        self._tutor.set_message(_format_tutor_problems(overview), "warning")
 
     def _show_update(self, update: UpdateProgress, *, is_current: bool) -> None:
         waiting = _("New features will be enabled once LMS Desktop is updated on: {names}.")
@@ -421,18 +415,18 @@ class MachinesPage(Page):
         behind = newest - machine.applied
         return _("Up to date") if behind <= 0 else _("{behind} behind").format(behind=behind)
 
-    def _on_selected(self, machine: MachineInfo | None) -> None:
-        is_member = machine is not None and machine.active
-        self._rename.setEnabled(is_member)
-        self._storage_button.setEnabled(is_member and not machine.guest)
-        self._gpu.setEnabled(is_member and not machine.guest)
-        is_gpu_host = machine is not None and machine.gpu_host
-        relabel(self._gpu, _("Stop using as &GPU host") if is_gpu_host else _("Use as &GPU host"))
-        self._remove.setEnabled(is_member and not machine.is_local)
-        is_storage_node = machine is not None and machine.storage_node
-        relabel(
-            self._storage_button, _("Stop &using for storage") if is_storage_node else _("&Use for storage")
-        )
+    def _list_actions(self, machine: MachineInfo) -> list[MenuEntry]:
+        if not machine.active:
+            return []
+        entries: list[MenuEntry] = [("rename", "edit", _("Re&name ..."), lambda: self._show_rename(machine))]
+        if not machine.guest:
+            storage = _("Stop &using for storage") if machine.storage_node else _("&Use for storage")
+            gpu = _("Stop using as &GPU host") if machine.gpu_host else _("Use as &GPU host")
+            entries.append(("storage_node", "shield", storage, lambda: self._confirm_storage_role(machine)))
+            entries.append(("gpu", "tutor", gpu, lambda: self._confirm_gpu_host(machine)))
+        if not machine.is_local:
+            entries.append(("remove", "close", _("&Remove ..."), lambda: self._confirm_remove(machine)))
+        return entries
 
     def _provision(self) -> None:
         ProvisioningDialog(self, self.context).open()
@@ -444,20 +438,15 @@ class MachinesPage(Page):
         if self._overview is not None:
             LabShutdownDialog(self, self.messages, self._overview).open()
 
-    def _show_rename(self) -> None:
-        machine = self.table.selected_row()
-        if machine is not None:
-            RenameMachineDialog(self, self.context, machine, self.refresh).open()
+    def _show_rename(self, machine: MachineInfo) -> None:
+        RenameMachineDialog(self, self.context, machine, self.refresh).open()
 
     async def _keep_storage(self) -> None:
         for row in self._overview.unconfirmed_storage if self._overview else ():
             await api.set_storage_node(self.session, machine=row.machine, storage_node=True)
         self.refresh()
 
-    def _confirm_storage_role(self) -> None:
-        machine = self.table.selected_row()
-        if machine is None:
-            return
+    def _confirm_storage_role(self, machine: MachineInfo) -> None:
         storage_node = not machine.storage_node
 
         async def work() -> None:
@@ -484,10 +473,7 @@ class MachinesPage(Page):
         text = f"{self._gateway_warning(machine)} {text}".lstrip()
         confirm(self, "machines.storage_node_ask", ConfirmPrompt(title, text, action), self.messages, work)
 
-    def _confirm_gpu_host(self) -> None:
-        machine = self.table.selected_row()
-        if machine is None:
-            return
+    def _confirm_gpu_host(self, machine: MachineInfo) -> None:
         enabled = not machine.gpu_host
 
         async def work() -> None:
@@ -513,11 +499,7 @@ class MachinesPage(Page):
         action = _("&Use as GPU host") if enabled else _("&Stop using as GPU host")
         confirm(self, "machines.gpu_ask", ConfirmPrompt(title, text, action), self.messages, work)
 
-    def _confirm_remove(self) -> None:
-        machine = self.table.selected_row()
-        if machine is None:
-            return
-
+    def _confirm_remove(self, machine: MachineInfo) -> None:
         async def work() -> None:
             await api.remove_machine(self.session, machine=machine.machine)
             self.refresh()

@@ -30,10 +30,10 @@ from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_ro
 from lms_desktop.views.people.year_end import YearEndDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.common import Banner, MenuEntry, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -81,24 +81,6 @@ class PeoplePage(Page):
             icon_name="people",
             on_click=lambda: CohortsDialog(self, context).open(),
         )
-        self._invite = button(
-            _("Rei&nvite ..."),
-            "people.invite",
-            icon_name="key",
-            on_click=self._reinvite_selected,
-            tooltip=_("Create a new invitation"),
-        )
-        self._history = button(
-            _("&History"), "people.history", icon_name="history", on_click=self._show_history
-        )
-        self._edit = button(_("&Edit ..."), "people.edit", icon_name="edit", on_click=self._open_edit_dialog)
-        self._devices = button(_("De&vices"), "people.devices", on_click=self._show_devices)
-        self._deactivate = button(
-            _("&Deactivate ..."), "people.deactivate", icon_name="lock", on_click=self._confirm_toggle_active
-        )
-        self._erase = button(
-            _("E&rase data ..."), "people.erase", icon_name="close", on_click=self._erase_selected
-        )
         self.table: Table[AccountRow] = Table(
             "people.table",
             _("People"),
@@ -114,10 +96,11 @@ class PeoplePage(Page):
                     120,
                     tone=lambda item: get_account_badge(item)[1],
                 ),
+                menu_column(),
             ],
             identity=lambda person: person.person,
         )
-        self.table.row_selected.connect(self._on_selection_changed)
+        RowMenu(self.table, "people", self._list_actions)
         content = QWidget()
         self._year_end, self._awaits_roster = self._build_year_end_banner(), False
         end = button(
@@ -129,18 +112,7 @@ class PeoplePage(Page):
             vbox(
                 vbox(header, summary, gap=2),
                 self._year_end,
-                hbox(
-                    self.search,
-                    FlowLayout(
-                        self._history,
-                        self._edit,
-                        self._invite,
-                        self._devices,
-                        self._deactivate,
-                        self._erase,
-                        gap=4,
-                    ),
-                ),
+                hbox(self.search, None),
                 self.table,
                 gap=12,
                 margins=(24, 24, 24, 20),
@@ -148,7 +120,6 @@ class PeoplePage(Page):
             )
         )
         self.set_content(content)
-        self._on_selection_changed(None)
 
     def _build_year_end_banner(self) -> Banner:
         def skip() -> None:
@@ -206,15 +177,20 @@ class PeoplePage(Page):
         if self._import_dialog is None or not isValid(self._import_dialog):
             super().on_changes(changes)
 
-    def _on_selection_changed(self, person: AccountRow | None) -> None:
-        self._edit.setEnabled(person is not None)
-        self._history.setEnabled(person is not None)
-        self._invite.setEnabled(person is not None and person.active)
-        self._deactivate.setEnabled(person is not None and person.person != self.session.person.number)
-        self._devices.setEnabled(person is not None and person.role is Role.STUDENT)
-        self._erase.setEnabled(person is not None)
-        is_deactivated = person is not None and not person.active
-        relabel(self._deactivate, _("Rea&ctivate ...") if is_deactivated else _("&Deactivate ..."))
+    def _list_actions(self, person: AccountRow) -> list[MenuEntry]:
+        entries: list[MenuEntry] = [
+            ("edit", "edit", _("&Edit ..."), lambda: self._open_edit_dialog(person)),
+            ("history", "history", _("&History"), lambda: self._show_history(person)),
+        ]
+        if person.active:
+            entries.append(("invite", "key", _("Rei&nvite ..."), lambda: self._reinvite(person)))
+        if person.role is Role.STUDENT:
+            entries.append(("devices", "machine", _("De&vices"), lambda: self._show_devices(person)))
+        if person.person != self.session.person.number:
+            text = _("&Deactivate ...") if person.active else _("Rea&ctivate ...")
+            entries.append(("deactivate", "lock", text, lambda: self._confirm_toggle_active(person)))
+        entries.append(("erase", "close", _("E&rase data ..."), lambda: self._erase(person)))
+        return entries
 
     def _open_add_dialog(self) -> None:
         AddPersonDialog(self, self.context, self._show_invitations).open()
@@ -238,29 +214,19 @@ class PeoplePage(Page):
         self.refresh()
         show_invitations(self.context, invitations)
 
-    def _show_devices(self) -> None:
-        person = self.table.selected_row()
-        if person is not None:
-            DevicesDialog(self, self.context, person.person, person.name).open()
+    def _show_devices(self, person: AccountRow) -> None:
+        DevicesDialog(self, self.context, person.person, person.name).open()
 
-    def _show_history(self) -> None:
-        person = self.table.selected_row()
-        if person is not None:
-            self.context.navigate(Route("audit", person.person, person.name))
+    def _show_history(self, person: AccountRow) -> None:
+        self.context.navigate(Route("audit", person.person, person.name))
 
-    def _open_edit_dialog(self) -> None:
-        person = self.table.selected_row()
-        if person is not None:
-            EditPersonDialog(self, self.context, person, self.refresh).open()
+    def _open_edit_dialog(self, person: AccountRow) -> None:
+        EditPersonDialog(self, self.context, person, self.refresh).open()
 
     def _reinvite_pending(self) -> None:
         ReinviteDialog(self, self.context, api.filter_never_signed_in(self._accounts)).open()
 
-    def _reinvite_selected(self) -> None:
-        person = self.table.selected_row()
-        if person is None:
-            return
-
+    def _reinvite(self, person: AccountRow) -> None:
         async def reinvite() -> None:
             invitation = await api.reinvite(self.session, person=person)
             self._show_invitations((invitation,))
@@ -280,10 +246,7 @@ class PeoplePage(Page):
             reinvite,
         )
 
-    def _confirm_toggle_active(self) -> None:
-        person = self.table.selected_row()
-        if person is None:
-            return
+    def _confirm_toggle_active(self, person: AccountRow) -> None:
         active = not person.active
 
         async def toggle_active() -> None:
@@ -307,10 +270,8 @@ class PeoplePage(Page):
             toggle_active,
         )
 
-    def _erase_selected(self) -> None:
-        person = self.table.selected_row()
-        if person is not None:
-            self.tasks.start(self._open_erase_dialog(person), busy=self._erase)
+    def _erase(self, person: AccountRow) -> None:
+        self.tasks.start(self._open_erase_dialog(person), key="erase")
 
     async def _open_erase_dialog(self, person: AccountRow) -> None:
         content = await erasure.find_personal_content(self.session, person=person.person)

@@ -567,10 +567,15 @@ def menu_button(object_name: str, text: str, entries: Sequence[MenuEntry]) -> QP
 def attach_menu(target: QPushButton, prefix: str, entries: Sequence[MenuEntry]) -> QPushButton:
     """Add a drop-down menu to a button and return the button. The actions are named `PREFIX.NAME`."""
     menu = named(QMenu(target), f"{prefix}.menu", target.accessibleName())
+    add_menu_entries(menu, prefix, entries)
+    target.setMenu(menu)
+    return target
+
+
+def add_menu_entries(menu: QMenu, prefix: str, entries: Sequence[MenuEntry]) -> None:
+    """Append actions named `PREFIX.NAME` to a menu."""
     for name, icon_name, title, callback in entries:
         action = QAction(icon(icon_name), title, menu)
         action.setObjectName(f"{prefix}.{name}")
         action.triggered.connect(lambda _checked=False, callback=callback: callback())
         menu.addAction(action)
-    target.setMenu(menu)
-    return target

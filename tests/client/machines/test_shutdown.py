@@ -26,7 +26,7 @@ def test_unseen_machines_are_reported_as_unknown() -> None:
     assert text_of(machine("PC-01", unsynced=1), silent) == (f"Not yet: PC-01 has 1 unsynced item. {unknown}")
 
 
-def test_storage_computers_must_stay_on_even_if_quorum_would_survive() -> None:
+def test_a_storage_computer_may_go_only_while_the_others_are_a_majority() -> None:
     storage = [
         replace(machine(f"PC-{number}"), machine=number, role=role, storage_node=True)
         for number, role in enumerate(("leader", "voter", "voter", "learner"), 2)
@@ -35,9 +35,14 @@ def test_storage_computers_must_stay_on_even_if_quorum_would_survive() -> None:
     checks = [check_machine_shutdown(row, overview) for row in overview.machines]
     assert [(check.safe, check.text) for check in checks] == [
         (True, "Yes"),
-        *[(False, "No: must stay on")] * 4,
+        *[(True, "Yes, one at a time")] * 4,
     ]
     assert check_lab_shutdown(overview).stay_on == ("PC-2", "PC-3", "PC-4", "PC-5")
+
+    one_off = MachinesOverview((replace(storage[0], online=False), *storage[1:3]), (), STATUS)
+    checks = [check_machine_shutdown(row, one_off) for row in one_off.machines[1:]]
+    assert [(check.safe, check.text) for check in checks] == [(False, "No: stops sync")] * 2
+    assert check_machine_shutdown(replace(storage[1], unsynced=1), overview).safe is False
 
 
 def test_the_gateway_is_named_as_needed_for_home_access() -> None:

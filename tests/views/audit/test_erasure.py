@@ -29,7 +29,7 @@ def test_personal_data_is_erased_after_typed_confirmation(ines: Actor) -> None:
     ines.run(people.add_person(session, person=NewPerson("quentin", NAME)))
     ines.press("nav.people")
     _select_person(ines, "quentin")
-    ines.press("people.erase", settle=False)
+    ines.choose_row_action("people.erase")
     dialog = ines.dialog("erase_person")
     assert "Existing backups still contain this data" in ines.visible_text(dialog)
     ines.type("erase_person.reason", "They never came")

@@ -72,7 +72,7 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
     assert course in {pin.owner for pin in StaffPins.parse(row.pins).keys}
 
     visit(ines, Route("people", item=person))
-    ines.press("people.devices")
+    ines.choose_row_action("people.devices")
     ines.wait_for_text("resets their keys")
     ines.find("devices.table").select(device.public)
     ines.press("devices.remove")

@@ -8,7 +8,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 from msgspec import structs
+from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client import dashboard
 from lms_desktop.client.machines import machines as machines_api
@@ -20,6 +22,7 @@ from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.machines.machines import format_role, presence_badge
+from lms_desktop.views.widgets.row_menu import RowMenu
 from lms_desktop.views.widgets.tables import PADDING
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -47,7 +50,7 @@ def test_rename_machine_and_check_shutdown_safety(ines: Actor) -> None:
     table = ines.page.table
     number = next(row.machine for row in table.rows.rows if row.name == "A")
     table.select(number)
-    ines.press_keys("Alt+N")
+    ines.choose_row_action("machines.rename")
     ines.type("rename_machine.name", "PC-02 <b>")
     press_dialog_keys(ines, "rename_machine", "Return")
     ines.wait_until_closed("rename_machine")
@@ -65,6 +68,29 @@ def test_rename_machine_and_check_shutdown_safety(ines: Actor) -> None:
     assert f"{holding.name} has 2 unsynced items" in ines.dialog("shutdown_check").answer.text()
     press_dialog_keys(ines, "shutdown_check", "Escape")
     ines.wait_until_closed("shutdown_check")
+
+
+def test_a_row_offers_only_the_actions_that_apply_to_it(ines: Actor) -> None:
+    ines.press("nav.machines")
+    page = ines.freeze_page()
+    (local,) = page._overview.machines
+    guest = structs.replace(local, machine=2, name="G", is_local=False, guest=True, storage_node=False)
+    removed = structs.replace(local, machine=3, name="R", is_local=False, role="removed")
+    page.show_machines(replace(page._overview, machines=(local, guest, removed)))
+    table, menu = page.table, page.table.findChild(RowMenu)
+    offered = []
+    for row in range(3):
+        dots = table.visualRect(table.rows.index(row, table.rows.columnCount() - 1))
+        QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=dots.center())
+        offered.append([action.objectName() for action in menu.actions() if menu.isVisible()])
+        menu.close()
+    assert offered == [
+        ["machines.rename", "machines.storage_node", "machines.gpu"],
+        ["machines.rename", "machines.remove"],
+        [],
+    ]
+    buttons = [item.objectName() for item in page.findChildren(QPushButton) if item.isVisible()]
+    assert sorted(buttons) == ["machines.more", "machines.provision", "machines.shutdown_check"]
 
 
 def test_rolled_back_machine_is_not_shown_as_offline(ines: Actor) -> None:
@@ -106,7 +132,7 @@ def test_guest_provisioning_file_is_created_listed_and_revoked(ines: Actor, tmp_
     ines.choose_file(file)
     ines.wait_until_closed("provisioning")
     assert Provisioning.from_json(file.read_bytes()).guest
-    ines.press_keys("Alt+F")
+    ines.choose_menu_item("machines.more", "machines.more.files")
     dialog = ines.dialog("provisioning_files")
     ines.wait_until(lambda: "Room 12" in [row.label for row in dialog.table.rows.rows])
     dialog.table.select(next(row.token for row in dialog.table.rows.rows if row.label == "Room 12"))
@@ -124,7 +150,7 @@ def zofia(ines: Actor) -> AccountRow:
 def test_edit_person_then_filter_and_export_audit_log(ines: Actor, zofia: AccountRow, tmp_path: Path) -> None:
     ines.press("nav.people")
     ines.page.table.select(zofia.person)
-    ines.press_keys("Alt+E")
+    ines.choose_row_action("people.edit")
     ines.type("edit_person.name", "Zofia N. Nowak")
     ines.type("edit_person.username", "mia")
     press_dialog_keys(ines, "edit_person", "Ctrl+Return")
@@ -136,7 +162,7 @@ def test_edit_person_then_filter_and_export_audit_log(ines: Actor, zofia: Accoun
     ines.wait_until(lambda: "zofia.nowak" in [row.username for row in ines.page.table.rows.rows])
     ines.wait_until(lambda: "Zofia N. Nowak" in [row.name for row in ines.page.table.rows.rows])
     ines.page.table.select(zofia.person)
-    ines.press_keys("Alt+E")
+    ines.choose_row_action("people.edit")
     role = ines.find("edit_person.role")
     role.setCurrentIndex(1)
     press_dialog_keys(ines, "edit_person", "Ctrl+Return")
@@ -146,7 +172,7 @@ def test_edit_person_then_filter_and_export_audit_log(ines: Actor, zofia: Accoun
     ines.wait_until_closed("edit_person")
 
     ines.page.table.select(zofia.person)
-    ines.press_keys("Alt+H")
+    ines.choose_row_action("people.history")
     ines.settle()
 
     def rename_is_logged() -> bool:

@@ -177,7 +177,7 @@ def test_a_machine_is_tagged_and_untagged_as_gpu_host(open_app) -> None:
     number = next(row.machine for row in table.rows.rows if row.name == "A")
     for tagged in (True, False):
         table.select(number)
-        ines.press("machines.gpu", settle=False)
+        ines.choose_row_action("machines.gpu")
         dialog = ines.dialog("machines.gpu_ask")
         assert find_label_problems(dialog) == []
         assert ("will run the tutor" in ines.visible_text(dialog)) is tagged
