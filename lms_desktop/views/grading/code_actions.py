@@ -24,7 +24,7 @@ from lms_desktop.views.widgets.icons import icon
 class CodeActions:
     """Adds Run to the viewer, and the test editor and Autograde to the page's menu, for programs only."""
 
-    _grading_list: GradingList
+    _grading_list: GradingList | None = None
 
     def __init__(self, page: Page, viewer: FileView, menu: QMenu, save_form: Callable[[], None]) -> None:
         self._page, self._viewer, self._save_form = page, viewer, save_form
@@ -58,6 +58,8 @@ class CodeActions:
         self._update_actions()
 
     def _update_actions(self) -> None:
+        if self._grading_list is None:  # the page was closed before it had loaded
+            return
         stored = self._viewer.stored_files
         has_program = stored is not None and any(is_program(file.name) for file in stored.files)
         self._run_button.setVisible(has_program)
