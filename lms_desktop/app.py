@@ -31,7 +31,7 @@ from PySide6.QtCore import (
     QTimer,
     Signal,
 )
-from PySide6.QtWidgets import QApplication, QWidget
+from PySide6.QtWidgets import QApplication
 
 from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.config import machine_data_dir, service_data_dir, sign_in_folder, user_data_dir
@@ -50,12 +50,14 @@ from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.common import EmptyState
+from lms_desktop.views.widgets.focus import bring_to_front
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import make_application, theme
 
 if TYPE_CHECKING:
     from lms_desktop.client.node_client import NodeClient
+    from lms_desktop.demo.launcher.options import LauncherOptions
     from lms_desktop.demo.school import DemoSchool
     from lms_desktop.protocol.startup import StartupStatus
 
@@ -136,7 +138,7 @@ def main(
         raise
 
 
-def run_demo(school: DemoSchool, pending_signals: Sequence[int] = ()) -> int:
+def run_demo(school: DemoSchool, options: LauncherOptions, pending_signals: Sequence[int] = ()) -> int:
     """Show the demo launcher, populate the demo school and return the exit status.
 
     Args:
@@ -146,7 +148,8 @@ def run_demo(school: DemoSchool, pending_signals: Sequence[int] = ()) -> int:
     app = _create_application()
     apply_language(app, "")
     theme.apply("system")
-    return _run(app, _run_demo_launcher(app, school, pending_signals))
+    theme.follow_system()
+    return _run(app, _run_demo_launcher(app, school, options, pending_signals))
 
 
 def _create_application(scale_percent: int = 100) -> QApplication:
@@ -218,7 +221,7 @@ async def _run_main_window(  # noqa: PLR0913
     closed = _last_window_closed(app)
     last_crash = crash_marker.start()
     window = AppWindow(user_data_dir(), preferences, has_school=(data_dir / "ledger.db").exists())
-    instance.activation_requested.connect(lambda: _bring_to_front(window))
+    instance.activation_requested.connect(lambda: bring_to_front(window))
     window.show()
     _install_shutdown_handlers(app, window.close, pending_signals, shutdown_ms)
     await window.painted.wait()  # show the sign-in page before the slow imports
@@ -262,16 +265,17 @@ async def _show_refusal(app: QApplication, error: UserFacingError, pending_signa
     await closed
 
 
-async def _run_demo_launcher(app: QApplication, school: DemoSchool, pending_signals: Sequence[int]) -> None:
-    closed = _last_window_closed(app)
+async def _run_demo_launcher(
+    app: QApplication, school: DemoSchool, options: LauncherOptions, pending_signals: Sequence[int]
+) -> None:
     _install_shutdown_handlers(app, lambda: launcher.close(), pending_signals)
-    from lms_desktop.demo.launcher import DemoLauncherWindow
+    from lms_desktop.demo.launcher.window import DemoLauncherWindow
 
-    launcher = DemoLauncherWindow(school)
+    launcher = DemoLauncherWindow(school, options)
     launcher.show()
     launcher.seed_school()
-    await closed
-    launcher.shutdown()
+    await launcher.closed.wait()
+    await launcher.shutdown()
     await asyncio.to_thread(school.close)
 
 
@@ -302,12 +306,6 @@ def _install_shutdown_handlers(
             signal.signal(getattr(signal, name), lambda *ignored: loop.call_soon_threadsafe(close))
     if pending_signals:
         loop.call_soon(close)
-
-
-def _bring_to_front(window: QWidget) -> None:
-    window.setWindowState(window.windowState() & ~window.windowState().WindowMinimized)
-    window.raise_()
-    window.activateWindow()
 
 
 class SingleInstance(QObject):

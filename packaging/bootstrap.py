@@ -396,7 +396,7 @@ def demo_extras(arguments: list[str]) -> frozenset[str]:
 def demo(arguments: list[str]) -> int:
     set_up(demo_extras(arguments))
     run("python", str(ROOT / "packaging" / "strings.py"), "--compile")
-    return run(*PROGRAM, "demo", "--download-encoder", *arguments)
+    return run(*PROGRAM, "demo", "--download-encoder", "--constraints", str(CONSTRAINTS), *arguments)
 
 
 def test(arguments: list[str], tier: str) -> int:

@@ -24,7 +24,7 @@ def path_in_package(module: Path) -> str:
     return module.relative_to(PACKAGE).as_posix()
 
 
-QT = {"views/", "documents/", "app.py", "demo/launcher.py"}
+QT = {"views/", "documents/", "app.py", "demo/launcher/"}
 PYWIN32 = {"system/windows/", "cli/windows_service.py"}
 BROWSER = {"trust/sodium_js.py", "web/browser.py"}
 MODELS = {"tutor/"}

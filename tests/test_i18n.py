@@ -21,7 +21,8 @@ from lms_desktop.school import deadlines
 
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "lms_desktop"
-UI_MODULES = [*sorted((PACKAGE / "views").rglob("*.py")), PACKAGE / "app.py", PACKAGE / "demo/launcher.py"]
+UI_MODULES = [*sorted((PACKAGE / "views").rglob("*.py")), PACKAGE / "app.py"]
+UI_MODULES += sorted((PACKAGE / "demo/launcher").glob("*.py"))
 UI_MODULES += sorted((PACKAGE / "web/screens").glob("*.py"))
 GETTEXT_FUNCTIONS = {"_", "N_", "ngettext"}
 EXEMPT_FILES = {"theme.py", "icons.py"}

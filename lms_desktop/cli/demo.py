@@ -8,14 +8,12 @@ import signal
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
-import platformdirs
-
 from lms_desktop.client.timeouts import INTERACTIVE
-from lms_desktop.config import APP_NAME
 from lms_desktop.demo.console import report
 from lms_desktop.demo.course import (
     DemoCourse,
@@ -24,6 +22,8 @@ from lms_desktop.demo.course import (
     folder_course,
     sample_course,
 )
+from lms_desktop.demo.language_model import model_cache, share_model
+from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import encoder_advice, has_encoder
@@ -39,16 +39,16 @@ from lms_desktop.views import load_qt
 DEFAULT_OUTPUT = Path("demo-output")
 INVISIBLE_PLATFORMS = ("offscreen", "minimal")
 
-GuiRunner = Callable[[DemoSchool], int]
+GuiRunner = Callable[[DemoSchool, LauncherOptions], int]
 """Shows the demo's windows, populates the school and returns the exit status."""
 
 
-def _run_gui(school: DemoSchool) -> int:
+def _run_gui(school: DemoSchool, options: LauncherOptions) -> int:
     with defer_signals() as pending_signals:
         load_qt()
         from lms_desktop.app import run_demo
 
-        return run_demo(school, pending_signals)
+        return run_demo(school, options, pending_signals)
 
 
 def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
@@ -57,43 +57,64 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
     _exit_on_signals()
     try:
         with _data_folder(options.keep) as folder, contextlib.ExitStack() as stack:
-            headless = _is_headless(options)
-            is_scenario = headless and not options.web
-            content = None
-            if options.materials is not None and is_export(options.materials):
-                scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lms-course-"))
-                content = exported_course(options.materials, options.question, Path(scratch))
-            elif options.materials is not None:
-                content = folder_course(options.materials, options.question, exclude=options.output)
-            elif is_scenario or options.question:
-                content = sample_course(options.question)
-            school = stack.enter_context(contextlib.closing(_create_school(folder, content, is_scenario)))
-            if options.download_encoder:
-                if not has_encoder():
-                    notice = _("Downloading the tutor's models (up to {size:.0f} MB) in the background.")
-                    report(notice.format(size=(MINILM.size + MMARCO.size) / 1e6))
-                stack.enter_context(school.encoder_download.in_background())
-            elif not (is_scenario or has_encoder()):
-                report(encoder_advice())
-            if options.model:
-                asyncio.run(school.encoder_download.wait(report))
-                _share_model(school, _prepare_model(options.model))
-            if options.web:
-                from lms_desktop.demo import web
-
-                url = stack.enter_context(web.start_gateway(school))
-                if headless:
-                    asyncio.run(web.serve_without_windows(school, url))
-                school.after_seed = lambda: web.enable_home_access(school, url)
-            if not headless:
-                school.nodes[0].start()  # starts up while Qt is being imported
-                return run_gui(school)
-            assert content is not None
-            _run_headless(school, content, _new_run_folder(options.output))
-            return 0
+            return _run(options, folder, stack, run_gui)
     except (UserFacingError, OSError) as error:
         print(_("The demo failed. {error}").format(error=error), file=sys.stderr)
         return 1
+
+
+def _run(options: argparse.Namespace, folder: Path, stack: contextlib.ExitStack, run_gui: GuiRunner) -> int:
+    """Run the demo in `folder`. Closing `stack` stops every process that it started."""
+    headless = _is_headless(options)
+    is_scenario = headless and not options.web
+    content = _load_content(options, stack, is_scenario)
+    if not headless:
+        stack.callback(report, _("The demo has ended, and its three computers are off."))
+    school = stack.enter_context(contextlib.closing(_create_school(folder, content, is_scenario)))
+    _prepare_tutor(options, school, stack, is_scenario)
+    if options.web:
+        from lms_desktop.demo import web
+
+        url = stack.enter_context(web.start_gateway(school))
+        if headless:
+            asyncio.run(web.serve_without_windows(school, url))
+        school.after_seed = lambda: web.enable_home_access(school, url)
+    if headless:
+        assert content is not None
+        _run_headless(school, content, _new_run_folder(options.output))
+        return 0
+    launcher = LauncherOptions(constraints=options.constraints)
+    if content is not None:
+        launcher = replace(launcher, course=content.title, question=content.question)
+    school.nodes[0].start()  # starts up while Qt is being imported
+    return run_gui(school, launcher)
+
+
+def _load_content(
+    options: argparse.Namespace, stack: contextlib.ExitStack, is_scenario: bool
+) -> DemoCourse | None:
+    """Return the single course to publish, or None for the bundled school."""
+    if options.materials is None:
+        return sample_course(options.question) if is_scenario or options.question else None
+    if is_export(options.materials):
+        scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lms-course-"))
+        return exported_course(options.materials, options.question, Path(scratch))
+    return folder_course(options.materials, options.question, exclude=options.output)
+
+
+def _prepare_tutor(
+    options: argparse.Namespace, school: DemoSchool, stack: contextlib.ExitStack, is_scenario: bool
+) -> None:
+    if options.download_encoder:
+        if not has_encoder():
+            notice = _("Downloading the tutor's models (up to {size:.0f} MB) in the background.")
+            report(notice.format(size=(MINILM.size + MMARCO.size) / 1e6))
+        stack.enter_context(school.encoder_download.in_background())
+    elif not (is_scenario or has_encoder()):
+        report(encoder_advice())
+    if options.model:
+        asyncio.run(school.encoder_download.wait(report))
+        share_model(_prepare_model(options.model), school.nodes)
 
 
 def _prepare_model(source: str) -> Path:
@@ -103,7 +124,7 @@ def _prepare_model(source: str) -> Path:
 
     if not has_encoder():
         raise DemoError(encoder_advice())
-    cache = platformdirs.user_cache_path(APP_NAME, appauthor=False) / "demo"
+    cache = model_cache()
     report(_("The demo keeps its language models in {folder}").format(folder=cache))
     try:
         if Path(source).exists():
@@ -114,14 +135,6 @@ def _prepare_model(source: str) -> Path:
     except model_store.ModelError as error:
         raise DemoError(str(error)) from error
     return model_store.models_folder(cache) / info.name
-
-
-def _share_model(school: DemoSchool, model: Path) -> None:
-    """Give every node the model, because the choice of GPU host depends on the elections."""
-    from lms_desktop.demo.language_model import share_model
-
-    for node in school.nodes:
-        share_model(model, node.data)
 
 
 def _is_headless(options: argparse.Namespace) -> bool:
@@ -250,6 +263,12 @@ def _build_parser() -> argparse.ArgumentParser:
     )
     parser.add_argument(
         "--download-encoder", action="store_true", help=_("download the tutor's encoder if it is missing")
+    )
+    parser.add_argument(
+        "--constraints",
+        type=Path,
+        metavar="FILE",
+        help=_("let the model button install the tutor add-on with pip, at the versions in FILE"),
     )
     parser.add_argument("--question", type=_parse_question, metavar="TEXT", help=_("what to ask the tutor"))
     parser.add_argument(

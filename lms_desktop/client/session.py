@@ -181,6 +181,11 @@ class Session:
         self.edits: dict[int, tuple[int, Any]] = {}
         """Maps a version that the user edited to the newest (version, content) known to this session."""
 
+    @property
+    def client_session(self) -> bytes:
+        """The ID of the client session in which this session now writes its commands."""
+        return self._client_session
+
     # Keys
 
     @property

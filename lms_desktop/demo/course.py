@@ -10,6 +10,7 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.materials import NewMaterial
 from lms_desktop.client.files.preflight import inspect_file
+from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
 from lms_desktop.client.import_export.reading import CheckedCourse, read_course
 from lms_desktop.client.session import Session, WriteResult
@@ -17,6 +18,7 @@ from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.console import report
 from lms_desktop.demo.content.people import PASSPHRASE
+from lms_desktop.demo.content.rubric import NOTES_RUBRIC
 from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
 from lms_desktop.demo.school import DemoSchool, due_in_days, sample_courses
@@ -199,9 +201,11 @@ class SingleCourseSchool(DemoSchool):
         students: list[Session],
         on_progress: Callable[[str], None],
     ) -> None:
-        """Publish the course and ask the tutor its question."""
+        """Publish the course, add a rubric for the tour and ask the tutor its question."""
         on_progress(_("Publishing the course"))
-        course, _assignment = await publish(instructor, students, self._content)
+        course, assignment = await publish(instructor, students, self._content)
+        await save_rubric(instructor, course=course, assignment=assignment, rubric=NOTES_RUBRIC)
+        self.has_courses = True
         await self.encoder_download.wait(report)
         if has_encoder():
             on_progress(_("Asking the tutor"))

@@ -72,6 +72,8 @@ class DemoSchool:
             folder, names, command=command, timeouts=timeouts
         )
         self.people: list[DemoPerson] = []
+        self.has_courses = False
+        """Set before `seed` returns if only the tutor and the other nodes are still to come."""
         self.encoder_download = EncoderDownload()
         self.after_seed: Callable[[], Awaitable[object]] | None = None
         """The launcher awaits this once the school is populated."""
@@ -87,14 +89,6 @@ class DemoSchool:
     async def restart(self, node: DemoNode) -> None:
         """Start a stopped node and wait until it responds."""
         await node.restart()
-
-    async def status(self, node: DemoNode) -> str:
-        """Return "off", "starting" or the node's role, such as "learner", "voter" or "leader"."""
-        if not node.is_alive:
-            return "off"
-        if not node.link.connected:
-            return "starting"
-        return (await node.status(timeout_s=2.0)).role
 
     def close(self) -> None:
         """Stop all nodes."""

@@ -44,6 +44,7 @@ class WeekSixSchool(DemoSchool):
     async def _populate(self, on_progress: Callable[[str], None]) -> None:
         """The class comes first, then its work, then the other nodes."""
         administrator, self._classroom = await self._seed_past(on_progress)
+        self.has_courses = True
         on_progress(_("Connecting computers B and C"))
         await self.join_other_nodes(administrator)
         await self.confirm_storage_nodes(administrator)

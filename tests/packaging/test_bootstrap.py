@@ -262,7 +262,9 @@ def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(project: Path
     assert re.findall(r"ran \['(\w+)", first.stdout) == ["demo"], "the encoder and sandbox must not delay it"
 
     again = run(project, "demo", "--keep", "here", cwd=tmp_path)
-    assert again.stdout == f"ran ['demo', '--download-encoder', '--keep', 'here'] in {tmp_path.resolve()}\n"
+    constraints = str(project.resolve() / "packaging" / "constraints.txt")
+    arguments = ["demo", "--download-encoder", "--constraints", constraints, "--keep", "here"]
+    assert again.stdout == f"ran {arguments} in {tmp_path.resolve()}\n"
     assert again.returncode == 7
 
     (project / ".venv" / "installed.json").unlink()  # as after an interrupted installation

@@ -37,7 +37,7 @@ from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.insights import group_questions
 from lms_desktop.client.tutor.tutor import TutorState
-from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState, QuorumShortfall
 from lms_desktop.protocol.question_lists import TrialQuestion
@@ -495,9 +495,10 @@ async def capture_administrator(camera: Camera, school: DemoSchool, folder: Path
 async def capture_demo_launcher(camera: Camera, school: DemoSchool) -> None:
     window = DemoLauncherWindow(school)
     window.show()
-    await wait_until_shown(lambda: not window.tasks.running)
+    window.model.look_up()
+    await wait_until_shown(lambda: window.model.button.isEnabled() and window.watcher.leader)
     camera.capture("demo-launcher", window)
-    window.shutdown()
+    await window.shutdown()
     window.close()
 
 

@@ -30,7 +30,7 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import QPushButton, QRadioButton
 
 from lms_desktop.demo.content import programming
-from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
 from tests.e2e.gui.driver import GuiDriver, missing_tools, raise_window, run_in_qt_loop, x_server, xdotool
@@ -148,7 +148,7 @@ class Lesson:
         self._stop()
         for person in self._people:
             await person.sign_out_and_close()
-        launcher.shutdown()
+        await launcher.shutdown()
         launcher.close()
 
     async def _seed(self) -> None:

@@ -14,7 +14,7 @@ from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.people import people as people_api
 from lms_desktop.client.session import Role
-from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.materials import Material
@@ -270,7 +270,7 @@ def test_demo_launcher_is_accessible(school, run, qtbot) -> None:
     chooser.show()
     run.until(lambda: not chooser.tasks.running)
     assert find_label_problems(chooser) == []
-    chooser.shutdown()
+    run(chooser.shutdown())
 
 
 def test_tab_cycles_sidebar_header_and_page_and_enter_activates(open_app) -> None:

@@ -7,71 +7,97 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
 import psutil
 import pytest
 
-from lms_desktop.client import signin
 from lms_desktop.demo import encoder_download
-from lms_desktop.demo import school as demo
-from lms_desktop.demo.launcher import SEED_TASK, DemoLauncherWindow
+from lms_desktop.demo.launcher.window import SEED_TASK, SIZE, DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from lms_desktop.trust import kdf_subprocess, keyring
+from lms_desktop.views.widgets.common import ScrollPage
+from tests.views.accessibility import find_accessibility_problems
+from tests.views.controls import wait_for_control
 from tests.views.runner import Runner, find
+from tests.views.school import SEED_TIMEOUT_S
 
 
 @pytest.fixture
-def launcher(themed_app, qtbot, run: Runner, tmp_path: Path):
+def school_type() -> type[DemoSchool]:
+    return WeekSixSchool
+
+
+@pytest.fixture
+def launcher(run: Runner, tmp_path: Path, school_type: type[DemoSchool]):
     """The launcher window for a one-machine school."""
-    window = DemoLauncherWindow(DemoSchool(tmp_path, ("A",)))
-    qtbot.addWidget(window)
+    window = DemoLauncherWindow(school_type(tmp_path, ("A",)))
     window.show()
     window.seed_school()
     yield window
-    window.shutdown()
-    run.until(lambda: not window.tasks.running)
+    run(window.shutdown())
     window.school.close()
-    assert not window.cards[0].machine.is_alive
+    window.deleteLater()
+    assert not window.school.nodes[0].is_alive
 
 
 def test_launcher_can_close_during_school_creation(launcher: DemoLauncherWindow, run: Runner) -> None:
-    run.until(lambda: launcher.cards[0].machine.is_alive)
-    assert "Creating the school" in launcher.banner.text()
-    assert not find(launcher, "machine.A.open").isEnabled(), "sign-in must wait until the school exists"
+    run.until(lambda: launcher.school.nodes[0].is_alive)
+    assert "Creating the school" in launcher.status.text()
+    assert launcher.progress.isVisible()
+    launcher.close()
+    assert launcher.closed.is_set()
 
 
-def test_users_can_sign_in_during_seeding(launcher: DemoLauncherWindow, run: Runner) -> None:
-    open_button = find(launcher, "machine.A.open")
-    run.until(open_button.isEnabled)
-    assert launcher.people.rows.rowCount(), "no demo users are listed"
-    first, machine = launcher.school.people[0], launcher.cards[0].machine
-    session = run(
-        signin.sign_in(
-            machine.link, username=first.username, passphrase=first.passphrase, user_data=machine.user_data
-        )
-    )
-    session.sign_out()
-    assert launcher.tasks.is_running(SEED_TASK), "seeding finished before sign-in was possible"
+@pytest.mark.real_kdf
+def test_a_click_during_seeding_is_remembered_and_the_sample_data_ticks_nothing(
+    launcher: DemoLauncherWindow, run: Runner
+) -> None:
+    find(launcher, "launcher.teacher").click()
+    find(launcher, "launcher.student").click()
+    assert "Opens as soon as" in launcher.captions["omar"].text()
     assert not find(launcher, "machine.A.power").isEnabled(), "power-off must be disabled during seeding"
+    assert not find(launcher, "tour.power").isEnabled()
+    run.until(lambda: not launcher.tasks.is_running(SEED_TASK), timeout_s=SEED_TIMEOUT_S)
+    run.until(lambda: sum(window.checked_index > 0 for window in launcher.windows.values()) == 2)
+    assert all(window.is_signed_in for window in launcher.windows.values())
+    assert not launcher.tour.done
+    for step, username, control in (
+        ("submit", "mia", "submission.drop.choose"),
+        ("grade", "omar", "page.grading"),
+        ("ask", "mia", "ask.send"),
+    ):
+        find(launcher, f"tour.{step}").click()
+        wait_for_control(run, launcher.windows[username], control)
 
 
 def test_launcher_fits_a_laptop_screen_during_the_download(launcher: DemoLauncherWindow, run: Runner) -> None:
+    launcher.resize(SIZE)
     launcher.school.encoder_download.status = "40 %"
-    launcher.school.people += [demo.DemoPerson(name, name, demo.Role.STUDENT, "") for name in "abcdef"]
-    run.until(lambda: launcher.people.rows.rowCount() and launcher.tutor_banner.isVisible())
-    launcher.layout().activate()
+    run.until(lambda: "40 %" in launcher.model.encoder_status.text())
+    assert find_accessibility_problems(launcher) == []
     assert launcher.height() <= 690  # 768 without a title bar and a taskbar
+    assert launcher.findChild(ScrollPage).verticalScrollBar().maximum() == 0
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="requires POSIX process groups")
 @pytest.mark.parametrize(
-    "marker_file", ["A/machine", "B/machine/link.json"], ids=["no window yet", "during seeding"]
+    ("marker_file", "stop"),
+    [
+        ("A/machine", lambda pid: os.killpg(pid, signal.SIGINT)),
+        ("B/machine/link.json", lambda pid: os.killpg(pid, signal.SIGINT)),
+        ("B/machine/link.json", lambda pid: os.kill(pid, signal.SIGTERM)),
+    ],
+    ids=["Ctrl+C with no window yet", "Ctrl+C during seeding", "SIGTERM during seeding"],
 )
-def test_ctrl_c_stops_all_demo_processes_and_cleans_up(tmp_path: Path, marker_file: str) -> None:
-    """A terminal sends SIGINT to the whole process group."""
+def test_a_signal_stops_all_demo_processes_and_cleans_up(
+    tmp_path: Path, marker_file: str, stop: Callable[[int], None]
+) -> None:
+    """A terminal sends SIGINT to the whole process group. Either signal closes the launcher's window."""
     demo = subprocess.Popen(
         subprocess_command("demo", "--windowed"),
         env={**subprocess_environment(), "QT_QPA_PLATFORM": "offscreen", "TMPDIR": str(tmp_path)},
@@ -86,13 +112,15 @@ def test_ctrl_c_stops_all_demo_processes_and_cleans_up(tmp_path: Path, marker_fi
             assert demo.poll() is None
             time.sleep(0.01)
         children = psutil.Process(demo.pid).children(recursive=True)
-        os.killpg(demo.pid, signal.SIGINT)
+        stop(demo.pid)
         output, _ = demo.communicate(timeout=60)
     assert "Traceback" not in output
+    assert "The demo has ended" in output
     assert not psutil.wait_procs(children, timeout=30)[1]
     assert not list(tmp_path.glob("lms-demo-*")), "the demo folder was not deleted"
 
 
+@pytest.mark.parametrize("school_type", [DemoSchool])  # its accounts have no prepared passphrase
 def test_killed_key_derivation_is_explained_without_a_traceback(
     launcher: DemoLauncherWindow, run: Runner, monkeypatch, caplog
 ) -> None:
@@ -100,7 +128,7 @@ def test_killed_key_derivation_is_explained_without_a_traceback(
     monkeypatch.setattr(kdf_subprocess, "kdf_command_line", lambda: [sys.executable, "-c", "exit(1)"])
     monkeypatch.setattr(keyring, "derive_key_in_subprocess", kdf_subprocess.derive_key_in_subprocess)
     run.until(lambda: not launcher.tasks.is_running(SEED_TASK))
-    assert "Close other programs" in launcher.banner.text()
+    assert "Close other programs" in launcher.status.text()
     assert "Traceback" not in caplog.text
 
 
@@ -114,11 +142,13 @@ def test_launcher_shows_the_progress_and_failure_of_the_download(
         "sys.exit('The disk is full.')"
     )
     monkeypatch.setattr(
-        encoder_download, "subprocess_command", lambda *_: [sys.executable, "-c", script, failed]
+        encoder_download, "subprocess_command", lambda *_: [sys.executable, "-c", script, str(failed)]
     )
-    assert not launcher.tutor_banner.isVisible()
+    assert "download" not in launcher.model.encoder_status.text()
     with launcher.school.encoder_download.in_background():
-        run.until(lambda: "after its download. 40 %" in launcher.tutor_banner.text())
-        run.until(find(launcher, "machine.A.open").isEnabled)
+        run.until(lambda: "after its download. 40 %" in launcher.model.encoder_status.text())
+        run.until(lambda: launcher.school.people)
         failed.touch()
-        run.until(lambda: "Restart the demo to add it. The disk is full." in launcher.tutor_banner.text())
+        run.until(
+            lambda: "Restart the demo to add it. The disk is full." in launcher.model.encoder_status.text()
+        )

@@ -1,4 +1,4 @@
-"""The demo's rubric for "Search by Halves"."""
+"""The demo's rubrics: for "Search by Halves", and for an assignment on any subject."""
 
 from lms_desktop.assessment.rubrics import (
     Criterion,
@@ -26,6 +26,24 @@ SAMPLE_RUBRIC = Rubric(
             CriterionKind.DEDUCTIONS,
             1000,
             (RubricItem(4, "No reason why the loop ends", -200), RubricItem(5, "Wrong worst case", -300)),
+        ),
+    )
+)
+NOTES_RUBRIC = Rubric(
+    (
+        Criterion(
+            1,
+            "Content",
+            CriterionKind.LEVELS,
+            1000,
+            (RubricItem(1, "Covers every main idea", 1000), RubricItem(2, "Covers some of them", 500)),
+        ),
+        Criterion(
+            2,
+            "Clarity",
+            CriterionKind.LEVELS,
+            1000,
+            (RubricItem(3, "Easy to follow", 1000), RubricItem(4, "Hard to follow", 500)),
         ),
     )
 )

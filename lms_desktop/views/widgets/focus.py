@@ -158,3 +158,10 @@ def children_in_reading_order(root: QWidget) -> list[QWidget]:
     else:
         return children
     return [*first, *(child for child in children if child not in first)]
+
+
+def bring_to_front(window: QWidget) -> None:
+    """Restore, raise and activate a top-level window."""
+    window.setWindowState(window.windowState() & ~Qt.WindowState.WindowMinimized)
+    window.raise_()
+    window.activateWindow()

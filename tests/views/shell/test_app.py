@@ -85,13 +85,14 @@ def test_demo_chooser_exits_cleanly_on_sigterm(themed_app, tmp_path: Path) -> No
     script = (
         "import signal, sys, threading, time; from pathlib import Path;"
         "from lms_desktop.app import run_demo; from lms_desktop.demo.school import DemoSchool\n"
+        "from lms_desktop.demo.launcher.options import LauncherOptions\n"
         "def report():\n"
         "    end = time.monotonic() + 20\n"
         "    while signal.getsignal(signal.SIGTERM) is signal.SIG_DFL and time.monotonic() < end:\n"
         "        time.sleep(0.05)\n"
         "    print('ready', flush=True)\n"
         "threading.Thread(target=report, daemon=True).start()\n"
-        "status = run_demo(DemoSchool(Path(sys.argv[1]), ('A',)))\n"
+        "status = run_demo(DemoSchool(Path(sys.argv[1]), ('A',)), LauncherOptions())\n"
         "print('ended', status, flush=True)"
     )
     demo = subprocess.Popen([sys.executable, "-c", script, str(tmp_path)], stdout=subprocess.PIPE, text=True)

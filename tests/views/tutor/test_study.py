@@ -89,7 +89,7 @@ class Biology:
 
     async def start_tutor(self, model: Path | None) -> None:
         if model is not None:
-            share_model(model, self.school.nodes[0].data)
+            share_model(model, self.school.nodes[:1])
         await self.wait_for_tutor("generative" if model else "extractive")
 
     async def wait_for_tutor(self, engine: str) -> None:

@@ -18,7 +18,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.demo.launcher.window import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
 from lms_desktop.views.shell.crash import create_error_dialog

@@ -1,0 +1,151 @@
+"""The app's real window on one of the demo's computers, with a bar that leads back to the tour.
+
+It runs in the launcher's process, so the passphrase reaches the sign-in form without leaving memory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from typing import Final, cast
+
+from PySide6.QtCore import Signal
+from PySide6.QtGui import QCloseEvent
+from PySide6.QtWidgets import QBoxLayout
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.session import Session
+from lms_desktop.demo.launcher.tour import TourStep
+from lms_desktop.demo.launcher.tour_panel import TourPanel
+from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.demo.school import DemoPerson
+from lms_desktop.i18n import _
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics
+from lms_desktop.views.widgets.preferences import IDLE_MINUTES, Preferences
+from lms_desktop.views.widgets.screen_reader import announce
+
+POLL_S: Final = 0.05
+SHUTDOWN_TIMEOUT_S: Final = 4.0
+BAR_HEIGHT: Final = 40
+
+
+class DemoAppWindow(AppWindow):
+    """One person's window. Call `release` after it has emitted `closed`, or to close it.
+
+    Attributes:
+        step: The step of the tour that was last started in it.
+        start_index: The end of the log at its first sign-in, or 0 before that.
+        checked_index: The log index up to which the tour has looked for finished steps.
+    """
+
+    closed = Signal()
+    tour_requested = Signal()
+    sign_in_requested = Signal()
+
+    def __init__(self, node: DemoNode, person: DemoPerson) -> None:
+        user_data = node.folder / f"user-{person.username}"
+        preferences = Preferences(user_data)
+        preferences.idle_minutes = max(IDLE_MINUTES)
+        super().__init__(user_data, preferences, has_school=True)
+        self.node = node
+        self.person = person
+        self.step: TourStep | None = None
+        self.start_index = 0
+        self.checked_index = 0
+        self._sign_in_button = button(
+            _("Sign in as {name}").format(name=escape_mnemonics(person.name)),
+            "demo.sign_in",
+            kind="link",
+            on_click=self.sign_in_requested.emit,
+        )
+        back = button(
+            _("Back to the tour"),
+            "demo.tour",
+            kind="link",
+            icon_name="back",
+            on_click=self.tour_requested.emit,
+        )
+        self.bar = Banner(action=self._sign_in_button)
+        self.bar.layout().addWidget(back)
+        self.bar.layout().setContentsMargins(16, 2, 12, 2)
+        self.bar.setMinimumHeight(BAR_HEIGHT)
+        cast(QBoxLayout, self.layout()).insertWidget(0, self.bar)
+        self._sign_in_button.hide()
+        link = NodeClient(node.data)
+        link.start()
+        self.start(link)
+
+    @property
+    def unlocked_session(self) -> Session | None:
+        """The session, unless nobody is signed in or it is locked."""
+        return None if self.session is None or self.session.locked else self.session
+
+    @property
+    def is_signed_in(self) -> bool:
+        """Whether `person` is signed in and unlocked."""
+        session = self.unlocked_session
+        return session is not None and session.person.username == self.person.username
+
+    async def sign_in(self) -> bool:
+        """Fill in and submit the ordinary form, and return whether it worked. The form shows any error."""
+        await self._wait_for_task("attempt")
+        await self._wait_for_task("leave")
+        if self.is_signed_in:
+            return True
+        self.switch_user()  # saves the work of anyone else who has signed in here
+        await self._wait_for_task("leave")
+        if self.unlocked_session is not None:
+            return False
+        form = self.sign_in_view
+        form.reset()
+        self.show_view(form)
+        form.username.setText(self.person.username)
+        form.passphrase.setText(self.person.passphrase)
+        form.sign_in_button.click()
+        await self._wait_for_task("attempt")
+        return self.is_signed_in
+
+    async def _wait_for_task(self, key: str) -> None:
+        while self.tasks.is_running(key):  # noqa: ASYNC110
+            await asyncio.sleep(POLL_S)
+
+    def show_tour(self, tour: TourPanel) -> None:
+        """Update the bar with this window's step of the tour."""
+        text, tone = self._describe_step(tour)
+        if text != self.bar.text():
+            self.bar.set_message(text, tone)
+            announce(self.bar, text)
+        is_idle = self.unlocked_session is None and not self.tasks.is_running("attempt")
+        self._sign_in_button.setVisible(is_idle)
+
+    def _describe_step(self, tour: TourPanel) -> tuple[str, str]:
+        if self.step is None:
+            text = _("This is the real app, on demo computer {name}. Try anything.")
+            return text.format(name=self.node.name), "accent"
+        if self.step not in tour.done:
+            return _("{step}: {hint}").format(step=_(self.step.title), hint=_(self.step.hint)), "accent"
+        if tour.next_step is None:
+            return _("Done. {result}").format(result=_(self.step.result)), "success"
+        text = _("Done. {result} Next in the tour: {step}.")
+        return text.format(result=_(self.step.result), step=_(tour.next_step.title)), "success"
+
+    def closeEvent(self, event: QCloseEvent) -> None:
+        super().closeEvent(event)
+        if event.isAccepted():
+            self.closed.emit()
+
+    async def release(self) -> None:
+        """Hide the window, save what can be saved, wipe the keys and delete it."""
+        self.hide()
+        self.tasks.cancel()
+        try:
+            if not self.node.is_alive:
+                self.link.close()  # requests fail at once, instead of waiting for the node
+            with contextlib.suppress(ClientError, TimeoutError):
+                async with asyncio.timeout(SHUTDOWN_TIMEOUT_S):
+                    await self.shutdown()
+        finally:
+            self.link.close()
+            self.deleteLater()

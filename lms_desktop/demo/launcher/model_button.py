@@ -1,0 +1,142 @@
+"""The launcher's card that adds the tutor's language model."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QProgressBar
+
+from lms_desktop.client.formatting import format_size
+from lms_desktop.demo.language_model import DemoModel
+from lms_desktop.demo.launcher.options import LauncherOptions
+from lms_desktop.demo.nodes import DemoError
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.tutoring import encoder_advice, has_encoder
+from lms_desktop.i18n import N_, _
+from lms_desktop.protocol.models import ModelOption, ModelProgress
+from lms_desktop.views.widgets.common import Card, button, hbox, label, named, relabel, restyle
+from lms_desktop.views.widgets.screen_reader import announce, make_reachable
+from lms_desktop.views.widgets.tasks import TaskScope
+
+PROGRESS_STEPS: Final = 1000
+MODEL_TASK: Final = "model"
+OFFER: Final = N_(
+    "The tutor quotes the course. With a language model it also writes answers, on this computer. You can "
+    "carry on during the download."
+)
+
+
+class ModelCard(Card):
+    """One button that states the model's size, adds it with progress, and cancels meanwhile."""
+
+    def __init__(self, school: DemoSchool, options: LauncherOptions, tasks: TaskScope) -> None:
+        super().__init__(gap=6, padding=14)
+        self._school = school
+        self._model = DemoModel(options.model, school.nodes, options.constraints)
+        self._tasks = tasks
+        self._option: ModelOption | None = None
+        self._adding: asyncio.Task[None] | None = None
+        self.text = label("", "muted", wrap=True, selectable=True)
+        self.text.setMinimumHeight(3 * self.fontMetrics().lineSpacing() + 2)
+        self.text.setAlignment(Qt.AlignmentFlag.AlignTop)
+        self.encoder_status = label("", "small", wrap=True, selectable=True)
+        make_reachable(self.text)
+        self.button = button("", "model.add", icon_name="download", on_click=self._on_click)
+        self.bar = named(QProgressBar(), "model.progress", _("Download progress"))
+        self.bar.setTextVisible(False)
+        self.body.addLayout(hbox(label(_("Tutor"), "section"), 8, self.bar, None, self.button))
+        self.body.addWidget(self.text)
+        self.body.addWidget(self.encoder_status)
+        self.encoder_status.hide()
+        self._show_offer()
+
+    def look_up(self) -> None:
+        """Find the model's size in the background, which enables the button."""
+        if not self._model.is_added:
+            self._tasks.start(self._look_up(), key=MODEL_TASK, on_error=self._on_error)
+
+    async def _look_up(self) -> None:
+        self._option = await self._model.look_up()
+        self._show_offer()
+
+    def show_encoder_download(self) -> None:
+        """Say why the tutor cannot answer yet, if it cannot."""
+        download = self._school.encoder_download
+        if download.status and download.is_running:
+            text = _("The tutor starts within a minute after its download. {status}")
+        elif download.status:
+            text = _("Everything works except the tutor. Restart the demo to add it. {status}")
+        else:
+            text = ""
+        message = text.format(status=download.status)
+        if not (message or download.is_running or has_encoder()):
+            message = encoder_advice()
+        self.encoder_status.setText(message)
+        self.encoder_status.setVisible(bool(message))
+
+    def _on_click(self) -> None:
+        if self._adding is not None:
+            self._adding.cancel()
+        elif self._option is None:
+            self.look_up()
+        else:
+            self._adding = self._tasks.start(self._add(self._option), key=MODEL_TASK, on_error=self._on_error)
+            self._adding.add_done_callback(self._on_finished)
+
+    async def _add(self, option: ModelOption) -> None:
+        relabel(self.button, _("Cancel"), _("Cancel the download"))
+        self.bar.setRange(0, 0)
+        self.bar.show()
+        self._say(_("Preparing the download. The demo keeps working meanwhile."))
+        await self._model.add(option, self._show_progress)
+        self._show_offer()
+
+    def _on_finished(self, task: asyncio.Task[None]) -> None:
+        self._adding = None
+        if task.cancelled():
+            self._show_offer()
+            self._say(_("Cancelled. What was downloaded is kept for the next time."))
+
+    def _show_progress(self, progress: ModelProgress) -> None:
+        if progress.done >= progress.total:
+            self.bar.setRange(0, 0)
+            self.text.setText(_("Verifying {name} ...").format(name=self._model.source))
+            return
+        self.bar.setRange(0, PROGRESS_STEPS)
+        self.bar.setValue(PROGRESS_STEPS * progress.done // progress.total)
+        if progress.converting:
+            text = _("Converting: {done} of {total}. The demo keeps working meanwhile.")
+        else:
+            text = _("Downloading: {done} of {total}. The demo keeps working meanwhile.")
+        self.text.setText(text.format(done=format_size(progress.done), total=format_size(progress.total)))
+
+    def _show_offer(self) -> None:
+        option = self._option
+        if option is None:
+            relabel(self.button, _("Add the language model"))
+        else:
+            relabel(self.button, _("Add the language model ({size})").format(size=format_size(option.size)))
+            self.button.setToolTip(str(option.description))
+        self.button.setEnabled(option is not None and not self._model.is_added)
+        self.bar.hide()
+        if self._model.is_added:
+            self._say(
+                _("The language model is added. The tutor loads it, then writes its answers."), "success"
+            )
+        else:
+            self._say(_(OFFER))
+
+    def _on_error(self, error: Exception) -> bool:
+        self._show_offer()
+        self.button.setEnabled(True)
+        if not isinstance(error, DemoError):
+            return False
+        self._say(_("The language model was not added. {error}").format(error=error), "danger")
+        return True
+
+    def _say(self, text: str, tone: str = "") -> None:
+        self.text.setText(text)
+        restyle(self.text, tone=tone)
+        announce(self, text)

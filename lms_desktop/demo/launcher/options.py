@@ -1,0 +1,23 @@
+"""What the command line tells the launcher."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from lms_desktop.demo.content import biology
+from lms_desktop.demo.course import TUTOR_QUESTION
+
+
+@dataclass(frozen=True, slots=True)
+class LauncherOptions:
+    """The launcher's settings. The defaults suit the bundled courses.
+
+    Attributes:
+        course: The title of the course in which the tour asks `question`.
+        model: The language model that the button adds: a catalogue name or a Hugging Face repository.
+        constraints: pip's constraints file, if the button may install the tutor add-on with pip.
+    """
+
+    course: str = biology.COURSE.title
+    question: str = TUTOR_QUESTION
+    model: str = "smollm3"
+    constraints: Path | None = None

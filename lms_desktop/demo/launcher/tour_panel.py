@@ -1,0 +1,75 @@
+"""The launcher's checklist of things to try."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from lms_desktop.demo.launcher.tour import POWER_OFF, STEPS, TourStep
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.common import Card, button, divider, hbox, label, pill, relabel, restyle, vbox
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.screen_reader import announce
+
+BUTTON_PADDING = 36
+
+
+class TourPanel(Card):
+    """Lists the steps, each with a button that passes it to `on_start`. `done` holds those ticked off."""
+
+    def __init__(self, on_start: Callable[[TourStep], None]) -> None:
+        super().__init__(gap=8)
+        self.done: set[TourStep] = set()
+        self._title = label(_("Take the tour"), "section")
+        self.progress = pill()
+        self.body.addLayout(hbox(self._title, None, self.progress))
+        self.rows = {step: TourRow(step, number, on_start) for number, step in enumerate(STEPS, 1)}
+        texts = (*(_(step.action) for step in STEPS), _("Continue as student"))
+        width = max(map(self.fontMetrics().horizontalAdvance, texts)) + BUTTON_PADDING
+        for row in self.rows.values():
+            row.button.setMinimumWidth(width)
+            self.body.addWidget(divider())
+            self.body.addLayout(row.layout, 1)
+        self._show_progress()
+
+    @property
+    def next_step(self) -> TourStep | None:
+        """The first step that is not done."""
+        return next((step for step in STEPS if step not in self.done), None)
+
+    def tick_off(self, step: TourStep) -> None:
+        """Mark a step as done."""
+        if step in self.done:
+            return
+        self.done.add(step)
+        self.rows[step].show_done()
+        if step is POWER_OFF:
+            relabel(self.rows[step].button, _("Continue as student"))
+        self._show_progress()
+        announce(self, _("Done: {step}").format(step=_(step.title)))
+
+    def _show_progress(self) -> None:
+        self.progress.setText(_("{done} of {count} done").format(done=len(self.done), count=len(STEPS)))
+        restyle(self.progress, tone="success" if self.done else "")
+        if self.next_step is None:
+            self._title.setText(_("You have finished the tour"))
+
+
+class TourRow:
+    """The widgets of one step."""
+
+    def __init__(self, step: TourStep, number: int, on_start: Callable[[TourStep], None]) -> None:
+        self._step = step
+        self._mark = IconLabel("circle", "muted", 22)
+        self._text = label(_(step.hint), "muted", wrap=True)
+        self._text.setMinimumHeight(2 * self._text.fontMetrics().lineSpacing() + 2)
+        self.button = button(_(step.action), f"tour.{step.name}", on_click=lambda: on_start(step))
+        self.button.setAccessibleDescription(f"{_(step.title)}. {_(step.hint)}")
+        title = label(f"{number}. {_(step.title)}", "strong")
+        self.layout = hbox(self._mark, vbox(title, self._text, gap=0), self.button, gap=12, stretch=1)
+
+    def show_done(self) -> None:
+        """Replace the hint with the step's result."""
+        self._mark.set_icon("check-circle", "success")
+        self._text.setText(_(self._step.result))
+        restyle(self._text, tone="success")
+        self.button.setAccessibleDescription(_("Done: {step}").format(step=_(self._step.title)))

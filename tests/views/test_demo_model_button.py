@@ -1,0 +1,148 @@
+"""The button that adds a language model, against a Hub on loopback."""
+
+import importlib.util
+import os
+from collections.abc import Iterator
+from pathlib import Path
+
+import psutil
+import pytest
+
+from lms_desktop.demo.launcher.model_button import ModelCard
+from lms_desktop.demo.launcher.options import LauncherOptions
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.tutor.llm import model_store
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tasks import TaskScope
+from tests.tutor.gguf_files import write_gguf
+from tests.tutor.hub import REPOSITORY, Mirror, serve
+from tests.views.runner import Runner
+
+pytestmark = pytest.mark.real_subprocesses
+
+
+@pytest.fixture(autouse=True)
+def _empty_model_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("lms_desktop.demo.language_model.model_cache", lambda: tmp_path / "cache")
+
+
+@pytest.fixture
+def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder of stand-ins that subprocesses import instead of the real packages."""
+    folder = tmp_path / "modules"
+    folder.mkdir()
+    monkeypatch.setenv("PYTHONPATH", str(folder), prepend=os.pathsep)
+    return folder
+
+
+@pytest.fixture
+def hub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Mirror]:
+    with serve(write_gguf(tmp_path / "hub" / "tiny.gguf", rows=25_000).parent) as mirror:
+        monkeypatch.setenv("HF_ENDPOINT", mirror.address)
+        yield mirror
+
+
+@pytest.fixture
+def stopped_school(tmp_path: Path) -> Iterator[DemoSchool]:
+    school = DemoSchool(tmp_path / "school")
+    yield school
+    school.close()
+
+
+def show_card(qtbot, run: Runner, school: DemoSchool, **options: object) -> ModelCard:
+    card = ModelCard(school, LauncherOptions(**options), TaskScope(Notifier()))
+    qtbot.addWidget(card)
+    card.show()
+    card.look_up()
+    run.until(card.button.isEnabled)
+    return card
+
+
+def model_jobs() -> list[psutil.Process]:
+    return [
+        child
+        for child in psutil.Process().children()
+        if child.status() != "zombie" and "job" in child.cmdline()
+    ]
+
+
+def hide_add_ons(modules: Path) -> None:
+    """Make subprocesses find neither torch nor, until a file of that name exists, llama.cpp."""
+    (modules / "sitecustomize.py").write_text(
+        "import os, sys\n"
+        "sys.modules['torch'] = None\n"
+        f"if not os.path.exists({str(modules / 'xllamacpp.py')!r}): sys.modules['xllamacpp'] = None\n"
+    )
+
+
+def test_the_model_is_added_with_progress_after_a_cancelled_download(
+    qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
+) -> None:
+    (modules / "xllamacpp.py").touch()
+    card = show_card(qtbot, run, stopped_school, model=REPOSITORY)
+    assert "(27" in card.button.text()
+    assert not hub.requests, "the size is stated before downloading"
+
+    hub.flowing.clear()
+    card.button.click()
+    run.until(lambda: "Downloading" in card.text.text() and card.bar.value() > 0)
+    assert model_jobs()
+    card.button.click()
+    run.until(lambda: "Cancelled" in card.text.text())
+    assert not model_jobs()
+
+    hub.flowing.set()
+    card.button.click()
+    run.until(lambda: "is added" in card.text.text())
+    assert hub.requests[-1][1], "the download was not resumed"
+    assert not card.button.isEnabled()
+    for node in stopped_school.nodes:
+        assert model_store.validate_model(model_store.active_model_path(node.data / "tutor")).is_gguf
+
+
+def test_without_a_network_it_says_so_and_can_try_again(
+    qtbot, run: Runner, stopped_school: DemoSchool, modules: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    hide_add_ons(modules)
+    (modules / "xllamacpp.py").touch()
+    monkeypatch.setenv("HF_ENDPOINT", "http://127.0.0.1:1")
+    card = show_card(qtbot, run, stopped_school)
+    assert "(1.9 GB)" in card.button.text()
+    card.button.click()
+    run.until(lambda: "was not added" in card.text.text())
+    assert "connection" in card.text.text()
+    assert card.button.isEnabled()
+    assert "(1.9 GB)" in card.button.text()
+    assert not model_jobs()
+
+
+def test_without_the_add_on_it_says_how_to_install_it(
+    qtbot, run: Runner, stopped_school: DemoSchool, hub: Mirror, modules: Path
+) -> None:
+    hide_add_ons(modules)
+    card = show_card(qtbot, run, stopped_school)
+    card.button.click()
+    run.until(lambda: "lms-desktop-tutor" in card.text.text())
+    assert not hub.seen
+
+
+def test_the_add_on_is_installed_where_the_set_up_allows_it(
+    qtbot,
+    run: Runner,
+    stopped_school: DemoSchool,
+    hub: Mirror,
+    modules: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    hide_add_ons(modules)
+    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
+    (modules / "pip.py").write_text("raise SystemExit(1)")
+    card = show_card(qtbot, run, stopped_school, model=REPOSITORY, constraints=modules / "constraints.txt")
+    card.button.click()
+    run.until(lambda: "Check the network" in card.text.text())
+
+    (modules / "pip.py").write_text(
+        "import pathlib, sys; pathlib.Path(__file__).with_stem(sys.argv[-1]).touch()"
+    )
+    card.button.click()
+    run.until(lambda: "is added" in card.text.text())

@@ -1,0 +1,188 @@
+"""One-click sign-in, the tour and power cuts, with real nodes and windows."""
+
+from collections.abc import Callable, Iterator
+
+import pytest
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication, QFileDialog
+
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.grading import grades
+from lms_desktop.demo.launcher import tour
+from lms_desktop.demo.launcher.app_window import DemoAppWindow
+from lms_desktop.demo.launcher.options import LauncherOptions
+from lms_desktop.demo.launcher.window import SIZE, DemoLauncherWindow
+from lms_desktop.demo.school import DemoPerson, DemoSchool
+from lms_desktop.views.grading.grading_page import GradingPage
+from tests.views.accessibility import find_accessibility_problems
+from tests.views.barrier import wait_for_render
+from tests.views.controls import press
+from tests.views.runner import Runner, find, visible_text
+
+
+@pytest.fixture
+def open_launcher(school: DemoSchool, run: Runner) -> Iterator[Callable[..., DemoLauncherWindow]]:
+    """`open_launcher(**options)` shows the launcher once it knows the leader."""
+    windows = []
+
+    def open_window(**options: object) -> DemoLauncherWindow:
+        window = DemoLauncherWindow(school, LauncherOptions(**options))
+        windows.append(window)
+        window.resize(SIZE)
+        window.show()
+        run.until(lambda: window.watcher.leader)
+        return window
+
+    yield open_window
+    for window in windows:
+        run(window.shutdown())
+        window.close()
+
+
+def window_of(run: Runner, launcher: DemoLauncherWindow, username: str) -> DemoAppWindow:
+    run.until(lambda: username in launcher.windows and launcher.windows[username].is_signed_in)
+    window = launcher.windows[username]
+    run(wait_for_render(window), timeout_s=None)
+    return window
+
+
+def wait_for_check(run: Runner, window: DemoAppWindow) -> None:
+    index = run(window.node.status()).applied
+    run.until(lambda: window.checked_index >= index)
+
+
+def submit_homework(run: Runner, launcher: DemoLauncherWindow) -> DemoAppWindow:
+    press(run, launcher, "tour.submit")
+    mia = window_of(run, launcher, "mia")
+    assert "Choose files" in mia.bar.text()
+    press(run, mia, "submission.drop.choose")
+    dialog = mia.findChild(QFileDialog)
+    (name,) = dialog.directory().entryList(["*.*"], dialog.directory().Filter.Files)
+    assert name in mia.bar.text()
+    dialog.fileSelected.emit(dialog.directory().filePath(name))
+    dialog.reject()
+    run.until(lambda: mia.shell.page.submit_panel.selection.can_submit)
+    press(run, mia, "submission.submit")
+    return mia
+
+
+@pytest.mark.parametrize(("role", "username"), [("teacher", "omar"), ("student", "mia"), ("it", "ines")])
+def test_one_click_opens_a_signed_in_window(open_launcher, run: Runner, role: str, username: str) -> None:
+    launcher = open_launcher()
+    press(run, launcher, f"launcher.{role}")
+    press(run, launcher, f"launcher.{role}")
+    window = window_of(run, launcher, username)
+    assert list(launcher.windows) == [username]
+    assert window.person.passphrase not in visible_text(launcher)
+    wait_for_check(run, window)
+    assert not launcher.tour.done, "the sample data must not count"
+
+
+def test_a_wrong_passphrase_is_refused_as_for_anyone(open_launcher, run: Runner, school: DemoSchool) -> None:
+    people = {person.username: person for person in school.people}
+    omar = people["omar"]
+    school.people[:] = [
+        DemoPerson(omar.name, "omar", omar.role, "cable legible gondola thank rice theme warp")
+    ]
+    launcher = open_launcher()
+    press(run, launcher, "launcher.teacher")
+    window = launcher.windows["omar"]
+    run.until(window.sign_in_view.problem.text)
+    assert window.session is None
+
+
+def test_locking_signing_out_and_closing_do_not_strand_the_user(open_launcher, run: Runner) -> None:
+    launcher = open_launcher()
+    press(run, launcher, "launcher.accounts")
+    find(launcher, "accounts.table").select("yusuf")
+    press(run, launcher, "accounts.copy")
+    press(run, launcher, "accounts.ok")
+    window = window_of(run, launcher, "yusuf")
+    assert QApplication.clipboard().text() == window.person.passphrase
+    for leave in (window.lock, window.sign_out):
+        leave()
+        run.until(lambda: not window.is_signed_in)
+        press(run, window, "demo.sign_in")
+        assert window_of(run, launcher, "yusuf") is window
+    press(run, window, "demo.tour")
+    run.until(launcher.isActiveWindow)
+    session = window.session
+    window.close()
+    run.until(lambda: session.locked)
+    assert not launcher.windows
+    assert not launcher.closed.is_set()
+
+
+@pytest.mark.usefixtures("tutor_host")
+def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, run: Runner) -> None:
+    launcher = open_launcher()
+    mia = submit_homework(run, launcher)
+    run.until(lambda: launcher.tour.done == {tour.SUBMIT})
+    run.until(lambda: "Next in the tour: Grade with a rubric" in mia.bar.text())
+
+    press(run, launcher, "tour.grade")
+    omar = window_of(run, launcher, "omar")
+    page = omar.shell.page
+    assert isinstance(page, GradingPage)
+    rows = run(grades.load_grading_list(omar.session, assignment=page.assignment_id)).rows
+    other = next(row for row in rows if row.grade is None and row.student != page._row.student)
+    run(
+        grades.save_grade_draft(
+            omar.session, assignment=page.assignment_id, row=other, points=100, feedback=""
+        )
+    )
+    wait_for_check(run, omar)
+    assert launcher.tour.done == {tour.SUBMIT}, "neither the button nor a grade without the rubric counts"
+    run.until(omar.isActiveWindow)
+    for _criterion in page._grading_list.rubric.criteria:
+        QTest.keyClick(omar.focusWidget(), "1")
+    run.until(lambda: tour.GRADE in launcher.tour.done)
+
+    press(run, launcher, "tour.ask")
+    run.until(lambda: mia.shell.page.objectName() == "page.ask")
+    assert mia.shell.page.course_id in [row.course for row in run(list_courses(mia.session))]
+    press(run, mia, "ask.send")
+    run.until(lambda: tour.ASK in launcher.tour.done)
+    assert "3 of 4" in launcher.tour.progress.text()
+
+
+@pytest.mark.usefixtures("cluster")
+def test_class_continues_without_the_leader_and_waits_without_a_majority(
+    open_launcher, run: Runner, school: DemoSchool
+) -> None:
+    launcher = open_launcher()
+    watcher, picture = launcher.watcher, launcher.picture
+    run.until(lambda: all(state.is_voter for state in watcher.states.values()))
+    first = watcher.leader
+    press(run, launcher, "launcher.student")
+    mia = window_of(run, launcher, "mia")
+    assert mia.node.name != first.name
+
+    press(run, launcher, "tour.power")
+    run.until(lambda: launcher.tour.done == {tour.POWER_OFF})
+    second = watcher.leader
+    assert second.term > first.term
+    assert f"{second.name} was elected in term {second.term}." in picture.events.text()
+    assert f"Class continues without computer {first.name}" in picture.headline.text()
+    assert submit_homework(run, launcher) is mia
+    run.until(lambda: tour.SUBMIT in launcher.tour.done)
+    assert watcher.states[first.name].applied < watcher.leader.applied
+    assert find_accessibility_problems(launcher) == []
+
+    lost = mia.node.name
+    press(run, launcher, f"machine.{lost}.power")
+    run.until(lambda: "no majority" in picture.headline.text())
+    assert not launcher.windows
+    assert f"Closed with computer {lost}" in launcher.captions["mia"].text()
+    press(run, launcher, "launcher.student")
+    last = window_of(run, launcher, "mia").node.name
+    assert last not in (first.name, lost)
+
+    press(run, launcher, f"machine.{last}.power")
+    run.until(lambda: "Every computer is off" in picture.headline.text())
+    press(run, launcher, "launcher.student")
+    assert launcher.messages.history[-1].hint == "Power one on first."
+    for name in (first.name, last):
+        press(run, launcher, f"machine.{name}.power")
+    run.until(lambda: f"Class continues without computer {lost}" in picture.headline.text())
+    assert not [message for message in launcher.messages.history if message.is_persistent]
