@@ -43,7 +43,6 @@ class FileRequirementFields(QWidget):
         self.files = line_edit(
             name, _("Required files"), api.format_requirements(old.required_files), MAX_REQUIREMENTS_LENGTH
         )
-        self.files.setPlaceholderText(_("Optional, e.g. PDF or report.docx"))
         self.add_button = menu_button(
             f"{name}.add",
             _("File t&ypes"),

@@ -24,7 +24,6 @@ from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
     Banner,
     escape_mnemonics,
-    hbox,
     label,
     plain_tooltip,
     relabel,
@@ -35,6 +34,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, check_box
 from lms_desktop.views.widgets.due_date_edit import OptionalDueDateEdit, PublishTimeField
+from lms_desktop.views.widgets.layouts import FlowLayout
 
 INDENT = 28  # pixels from the edge of a check box to its text
 
@@ -72,7 +72,9 @@ class _CourseChoice(QWidget):
         self.as_draft = check_box(f"{name}.draft", _("Keep as a draft"))
         self.as_draft.toggled.connect(self.publish.setDisabled)
         self.outcome = Banner()
-        due_row = wrap_layout(hbox(label(_("Due date")), self.due, self.due.no_date, None))
+        due_row = wrap_layout(
+            vbox(FlowLayout(label(_("Due date")), self.due, self.due.no_date, align_left=True))
+        )
         dates = wrap_layout(vbox(due_row, self.publish, self.as_draft, gap=4, margins=(INDENT, 0, 0, 0)))
         self.setLayout(vbox(self.box, dates, self.outcome, gap=2))
         due_row.setVisible(due is not None)

@@ -484,6 +484,8 @@ class SubmissionListPage(StudentListPage):
             missing=sum(status.is_outstanding for status in statuses),
             students=sum(status.is_assigned for status in statuses),
         )
+        if statuses and not any(status.is_outstanding for status in statuses):
+            summary = _("No submissions are outstanding.")
         if submission_list.row.availability.has_closed(submission_list.now_ms):
             summary += " " + _("The assignment is closed.")
         self.show_students(content.title, summary, statuses)

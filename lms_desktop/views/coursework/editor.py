@@ -8,7 +8,7 @@ from typing import Self, TypeVar
 
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
@@ -65,7 +65,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout
 from lms_desktop.views.widgets.notifications import describe_error
 from lms_desktop.views.widgets.tasks import TaskScope
 
-COLUMN_WIDTH = 420  # pixels; in a narrower window the settings form one column
+COLUMN_WIDTH = 470  # pixels; in a narrower window the settings form one column
 T = TypeVar("T")
 
 
@@ -178,11 +178,10 @@ class CourseworkEditor(QWidget):
 
     def add_settings(self, title: str, form: QWidget) -> None:
         """Fill the Settings tab with `form`, which says how the work is done, beside who gets it and when."""
-        columns = MasonryLayout(
-            Card(label(title, "section"), form, gap=12),
-            Card(self.audience, self._courses, gap=16),
-            min_width=COLUMN_WIDTH,
-        )
+        audience = Card(self.audience, self._courses, gap=16)
+        # What its check boxes reveal must not change the number of columns.
+        audience.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
+        columns = MasonryLayout(Card(label(title, "section"), form, gap=12), audience, min_width=COLUMN_WIDTH)
         self.tabs.fill_scrolling(Tab.SETTINGS, wrap_layout(columns), None)
         self.autosave(self.details, self.audience, self._courses, form)
 

@@ -159,6 +159,7 @@ class SubmissionForm(QWidget):
             has_tests or requires_code(old.required_files)
         )
         self._type.setCurrentIndex(self.PROGRAM if is_code else old.submission_type)
+        self._show_examples()
 
     @property
     def asks_for_program(self) -> bool:
@@ -166,7 +167,13 @@ class SubmissionForm(QWidget):
 
     def _on_type_changed(self, index: int) -> None:
         self._files.setVisible(index != SubmissionType.TEXT)
+        self._show_examples()
         self.type_changed.emit()
+
+    def _show_examples(self) -> None:
+        self._files.files.setPlaceholderText(
+            _("Optional, e.g. main.py") if self.asks_for_program else _("Optional, e.g. PDF or report.docx")
+        )
 
     def _suggest_files(self) -> None:
         """Require a Python file of a program, and take that back if the user chooses something else."""
