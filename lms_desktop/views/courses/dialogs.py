@@ -31,7 +31,17 @@ from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.check_list import CheckList
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    hbox,
+    label,
+    named,
+    relabel,
+    reserve_space,
+    vbox,
+    wrap_layout,
+)
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import DropDown, RecoveryKeyEdit
 from lms_desktop.views.widgets.icons import icon
@@ -350,9 +360,7 @@ class GroupDialog(FormDialog):
             picker.list.setMinimumHeight(LONG_LIST_HEIGHT)
         for bulk_button in (self.assistants.paste, self.assistants.select_all):
             bulk_button.hide()  # Not needed for a short list. Keep its space so that the lists align.
-            policy = bulk_button.sizePolicy()
-            policy.setRetainSizeWhenHidden(True)
-            bulk_button.setSizePolicy(policy)
+            reserve_space(bulk_button)
         self._note = Banner()
         self.add(
             label(
