@@ -152,7 +152,10 @@ def _parse_json_object(data: bytes) -> dict[str, Any]:
 
 
 def _parse_seed(item: dict[str, object]) -> Seed:
-    host, port, files_port, key = item["host"], item["port"], item["files_port"], item["curve_public"]
+    host = item["host"]
+    port = item["port"]
+    files_port = item["files_port"]
+    key = item["curve_public"]
     if not (isinstance(host, str) and host and isinstance(key, str) and len(key) == 64):
         raise ValueError("invalid seed address or key")
     for number in (port, files_port):

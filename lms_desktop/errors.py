@@ -120,8 +120,10 @@ class UserFacingError(Exception):
     """
 
     def __init__(self, message: Text, *, location: str = "", hint: Text = "") -> None:
-        self.message_text, self.hint_text = message, hint
-        self.message, self.hint = str(message), str(hint)
+        self.message_text = message
+        self.hint_text = hint
+        self.message = str(message)
+        self.hint = str(hint)
         self.location = location
         super().__init__(self.message)
 
@@ -132,7 +134,8 @@ class UserFacingError(Exception):
 def _format_error(message: str, location: str, hint: str) -> str:
     punctuation = ""
     if message[-1:] not in "?!…":
-        message, punctuation = message.rstrip("."), "."
+        message = message.rstrip(".")
+        punctuation = "."
     suffix = f" ({location})" if location else ""
     return f"{message}{suffix}{punctuation} {hint}".strip()
 

@@ -24,7 +24,8 @@ RULES_VERSION = 2
 DEFAULT_MAX_BYTES: Final = 64 * 1024
 MAX_ARRAY_ITEMS: Final = 16 * 1024
 
-_INT_MIN, _INT_MAX = -(1 << 63), (1 << 63) - 1
+_INT_MIN = -(1 << 63)
+_INT_MAX = (1 << 63) - 1
 _to_msgpack = msgspec.msgpack.Encoder().encode
 
 Int64 = Annotated[int, Meta(ge=_INT_MIN, le=_INT_MAX)]
@@ -137,7 +138,8 @@ def required_version(value: object) -> int:
     if isinstance(value, tuple | list):
         return max(map(required_version, value), default=1)
     if isinstance(value, Record) and has_additions(type(value)):
-        fields, added = _encoded_fields(value), added_fields(type(value))
+        fields = _encoded_fields(value)
+        added = added_fields(type(value))
         versions = (added[name].version for name in fields if name in added)
         return max([value.SINCE, *versions, *map(required_version, fields.values())])
     return value.SINCE if isinstance(value, type) and issubclass(value, Record) else 1
@@ -157,7 +159,8 @@ def at_version(value: R, version: int) -> R:
 
 
 def _encoded_fields(record: Record) -> dict[str, object]:
-    fields, added = msgspec.structs.asdict(record), added_fields(type(record))
+    fields = msgspec.structs.asdict(record)
+    added = added_fields(type(record))
     for name in reversed(record.__struct_fields__):
         if name not in added or fields[name] != added[name].default:
             break

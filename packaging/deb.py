@@ -141,7 +141,8 @@ def _pack(
     root: Path, name: str, version: str, dependencies: Sequence[str], description: str, date: int
 ) -> Path:
     """Build a package from the staging folder `root`, delete the folder and return the package's path."""
-    architecture, meta = commands.run("dpkg", "--print-architecture"), root / "DEBIAN"
+    architecture = commands.run("dpkg", "--print-architecture")
+    meta = root / "DEBIAN"
     files = [path for path in sorted(root.rglob("*")) if path.is_file() and not path.is_symlink()]
     sums = [
         f"{_md5(path)}  {path.relative_to(root)}\n"

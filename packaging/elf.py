@@ -17,7 +17,9 @@ DOWNGRADABLE_SYMBOLS = {("libm.so.6", "GLIBC_2.35"): frozenset({"hypot"})}
 """Symbols whose base version is equivalent for our purposes, by (library, newer version)."""
 
 BASE_VERSIONS = {62: "GLIBC_2.2.5", 183: "GLIBC_2.17"}  # by ELF machine: x86-64, AArch64
-_DYNAMIC, _VERSYM, _VERNEED = 6, 0x6FFFFFFF, 0x6FFFFFFE
+_DYNAMIC = 6
+_VERSYM = 0x6FFFFFFF
+_VERNEED = 0x6FFFFFFE
 _NEEDED = 1
 _SECTION = struct.Struct("<IIQQQQIIQQ")  # name type flags address offset size link info align entry size
 _NEED = struct.Struct("<HHIII")  # version count file aux next
@@ -97,7 +99,8 @@ class _Binary:
     def needs(self) -> Iterator[VersionNeed]:
         """Yield each required library version."""
         for section in self._of_kind(_VERNEED):
-            offset, string_table = section[4], self._sections[section[6]][4]
+            offset = section[4]
+            string_table = self._sections[section[6]][4]
             for _ in range(section[7]):
                 _, count, file, aux, next_offset = _NEED.unpack_from(self.data, offset)
                 aux_offset = offset + aux

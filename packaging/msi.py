@@ -28,8 +28,10 @@ ADDON_UPGRADE_CODE = uuid.uuid5(UPGRADE_CODE, "tutor")
 SOURCE_FOLDER = Path("bundle")
 INCLUSIVE_RANGE = 256 | 512
 """msidbUpgradeAttributesVersionMinInclusive and MaxInclusive, so a rebuild replaces the same version."""
-PROGRAM, WINDOW = "lms-desktop.exe", "LMS Desktop.exe"
-MODULES, COPY = "lms-desktop.pkg", "LMS Desktop.pkg"
+PROGRAM = "lms-desktop.exe"
+WINDOW = "LMS Desktop.exe"
+MODULES = "lms-desktop.pkg"
+COPY = "LMS Desktop.pkg"
 """Each executable reads the module archive under its own name. It is shipped once and duplicated."""
 APP_ID = "LMS.Desktop"
 """Must match `lms_desktop/system/windows/session.py`."""
@@ -49,7 +51,9 @@ SERVICE = """\
   Description="Serves students at home, behind the school's HTTPS proxy."/>
 <ServiceControl Id="gatewayControl" Name="lms-desktop-gateway" Stop="both" Remove="uninstall" Wait="yes"/>"""
 
-DEFERRED, ROLLBACK, PROPERTY = 3073, 3329, 51
+DEFERRED = 3073
+ROLLBACK = 3329
+PROPERTY = 51
 """Custom action types: a deferred or rollback DLL call as SYSTEM, and a property assignment.
 
 See https://learn.microsoft.com/windows/win32/msi/summary-list-of-all-custom-action-types.
@@ -111,7 +115,8 @@ def compile_wxs(
 ) -> None:
     """Fill in the WiX template with the same name as `wxs_path`, write it there and run wixl."""
     started = int(time.time())
-    parts, contents = list(components(bundle, bundle)), contents_hash(bundle)
+    parts = list(components(bundle, bundle))
+    contents = contents_hash(bundle)
     for path in bundle.rglob("*"):
         os.utime(path, (date, date))
     # wixl needs sources below its working folder

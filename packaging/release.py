@@ -48,7 +48,8 @@ def assemble(installers: Mapping[Path, Path], target: Path, date: int) -> list[P
 
 def _bill_of_materials(installer: Path, bundle: Path, date: int) -> str:
     """Return CycloneDX 1.6 JSON (ECMA-424). Libraries that a wheel vendors count as part of that wheel."""
-    digest, parse_licence = _sha256(installer), LicenseFactory().make_from_string
+    digest = _sha256(installer)
+    parse_licence = LicenseFactory().make_from_string
     product = Component(
         type=ComponentType.APPLICATION,
         name=installer.name.partition("_")[0],

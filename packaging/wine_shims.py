@@ -65,7 +65,8 @@ int WSAAPI our_setsockopt(SOCKET s, int level, int name, const char *value, int 
 
 def complex_functions() -> tuple[str, list[str]]:
     """Return the C source and names of the functions. Microsoft's ABI passes complex numbers as structs."""
-    source, names = "", []
+    source = ""
+    names = []
     for kind, real in (("F", "float"), ("D", "double")):
         source += COMPLEX.format(name=kind, real=real)
     for suffix, kind, real in (("f", "F", "float"), ("", "D", "double"), ("l", "D", "double")):
@@ -118,7 +119,8 @@ def build_proxy_dll(
 def compile_library(source: str, target: Path, exports: str = "") -> None:
     """Compile C source to a DLL. `exports` is the text of a .def file."""
     with tempfile.TemporaryDirectory() as name:
-        code, table = Path(name, "library.c"), Path(name, "library.def")
+        code = Path(name, "library.c")
+        table = Path(name, "library.def")
         code.write_text(source, "ascii")
         table.write_text(exports, "ascii")
         parts = (str(code), *([str(table)] if exports else ()))

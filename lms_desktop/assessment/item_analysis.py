@@ -57,14 +57,17 @@ def analyse_items(attempts: Sequence[Sequence[ScoredResponse]]) -> dict[int, Ite
         for scored in attempt
         if scored.points is None or scored.result.is_withdrawn
     }
-    responses, scores, rests = defaultdict(list), defaultdict(list), defaultdict(list)
+    responses = defaultdict(list)
+    scores = defaultdict(list)
+    rests = defaultdict(list)
     for attempt in attempts:
         points = {
             scored.prompt.item: scored.points or 0 for scored in attempt if scored.prompt.item not in left_out
         }
         total = sum(points.values())
         for scored in attempt:
-            item, credit = scored.prompt.item, scored.result.review.credit
+            item = scored.prompt.item
+            credit = scored.result.review.credit
             responses[item].append(scored)
             if credit is not None:
                 scores[item].append(credit)

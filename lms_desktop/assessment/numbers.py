@@ -59,10 +59,12 @@ def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None
     text = re.sub(r"^(-?)([$€£¥]) ?(.*)$", r"\1\3 \2", text)
     if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
         return None
-    whole, top = match["whole"], match["top"]
+    whole = match["whole"]
+    top = match["top"]
     mixed = re.fullmatch(r"(\d+) ([1-9]\d\d)/(\d+)", f"{top}/{match['bottom']}")
     if mixed and not whole and int(mixed[2]) < int(mixed[3]):  # a proper fraction, not a group of thousands
-        whole, top = mixed[1], mixed[2]
+        whole = mixed[1]
+        top = mixed[2]
     digits = _plain_decimal(top or match["mantissa"] or match["plain"] or "1", decimal_comma)
     try:
         value = Fraction(digits) / Fraction(_plain_decimal(match["bottom"] or "1", decimal_comma))

@@ -38,7 +38,8 @@ class Comparison(Record):
         """Return whether `actual` is acceptable. With `any_order`, lines are sorted first."""
         if expected == actual:
             return True
-        wanted, tokens = self._tokens(expected, any_order), self._tokens(actual, any_order)
+        wanted = self._tokens(expected, any_order)
+        tokens = self._tokens(actual, any_order)
         if not (self.contains and wanted):
             return len(wanted) == len(tokens) and all(map(self._is_same, wanted, tokens))
         steps = 0

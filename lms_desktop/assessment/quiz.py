@@ -249,7 +249,8 @@ def _draw(slots: Sequence[QuizSlot], seed: bytes) -> list[tuple[int, int]]:
 
 def _arrange(prompts: list[ItemPrompt], settings: QuizSettings, seed: bytes) -> tuple[ItemPrompt, ...]:
     if settings.shuffle_questions:  # questions stay below the text-only item that introduces them
-        section, ranks = 0, {}
+        section = 0
+        ranks = {}
         for prompt in prompts:
             section += not prompt.fields
             ranks[prompt.item] = (section, bool(prompt.fields), derive_seed(seed, "order", prompt.item))

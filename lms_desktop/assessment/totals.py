@@ -139,7 +139,8 @@ def _add(parts: Sequence[Contribution], indexes: Iterable[int]) -> tuple[int, in
 def _best_drops(parts: Sequence[Contribution], pools: Sequence[_Pool]) -> set[int]:
     """Return the indexes to drop that maximise the ratio of all the pools together."""
     members = {index for pool in pools for index in pool.members}
-    earned, possible = 0, 1
+    earned = 0
+    possible = 1
     while True:
         dropped: set[int] = set()
         for pool in pools:
@@ -152,4 +153,5 @@ def _best_drops(parts: Sequence[Contribution], pools: Sequence[_Pool]) -> set[in
         new_earned, new_possible = _add(parts, members - dropped)
         if not dropped or new_earned * possible <= earned * new_possible:
             return dropped
-        earned, possible = new_earned, new_possible
+        earned = new_earned
+        possible = new_possible

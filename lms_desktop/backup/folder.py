@@ -204,7 +204,8 @@ def verify_backup(path: Path, progress: ProgressCallback, key: EncryptionKey | N
         BackupFolderUnavailableError: The folder cannot be read.
     """
     backup = read_index(path)
-    total, done = sum(part.size for part in backup.parts), 0
+    total = sum(part.size for part in backup.parts)
+    done = 0
     progress(done, total)
     names_key = b""
     for part in backup.parts:

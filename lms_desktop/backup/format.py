@@ -181,7 +181,8 @@ def decode_index(raw: bytes) -> BackupIndex:
             translatable("This is not an LMS Desktop backup, or it is damaged"),
             hint=translatable("Choose another backup."),
         )
-    version, program = int(line[1]), (line[2] or b"?").decode()
+    version = int(line[1])
+    program = (line[2] or b"?").decode()
     if version < min(_INDEX_TYPES):
         raise UnsupportedBackupFormatError(
             translatable("This backup is from a test version older than LMS Desktop 0.1.0"),

@@ -281,7 +281,8 @@ def _batches(manifests: Iterator[bytes]) -> Iterator[list[bytes]]:
         size += len(raw)
         if size >= TARGET_PART_BYTES or len(batch) == MAX_MANIFESTS_PER_PART:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
     if batch:
         yield batch
 

@@ -187,7 +187,8 @@ def _backup(options: argparse.Namespace, progress: ProgressCallback) -> Complete
 
     require_current(options.data)
     os.umask(BACKUP_UMASK)
-    data_dir, folder = options.data, options.folder.absolute()
+    data_dir = options.data
+    folder = options.folder.absolute()
     keep = options.keep or plan.load(data_dir).retention_for(folder)
     missing_values = _repair_values(data_dir)
     source = LedgerSource(data_dir, time.time_ns() // 1_000_000)
@@ -224,7 +225,8 @@ def _repair_values(data_dir: Path) -> int:
 def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[BackupInfo]:
     backups = []
     for backup in folders.list_backups(options.folder.absolute()):
-        header, summary = backup.header, backup.problem
+        header = backup.header
+        summary = backup.problem
         if header is None:
             backups.append(BackupInfo(backup.path.name, summary, "", 0, 0, 0, BackupContents(*[0] * 9)))
         else:
@@ -371,7 +373,8 @@ def _wait_for_update(data_dir: Path) -> None:
 
 def _join(options: argparse.Namespace, _progress: ProgressCallback) -> str:
 
-    data_dir, file = options.data, options.folder.absolute()
+    data_dir = options.data
+    file = options.folder.absolute()
 
     async def join(link: NodeClient) -> SetupStatus:
         old_machine = (await link.hello()).machine

@@ -379,7 +379,8 @@ class _ProgressLine:
             not self._is_terminal or time.monotonic() - self._last_printed_at < 1
         ):
             return
-        self._last_step, self._last_printed_at = step, time.monotonic()
+        self._last_step = step
+        self._last_printed_at = time.monotonic()
         text = _(self._template).format(
             label=self._label, percent=percent, megabytes=round(total / 1e6), done=done, total=total
         )

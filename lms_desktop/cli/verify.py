@@ -414,7 +414,9 @@ async def _check_report_signer(
     people = await ledger.query(get_person_keys, report.author)
     if not courses or not people:
         raise UnverifiableError(_("Its course or instructor is not in this computer's records."))
-    (school,), (course,), (author,) = await ledger.query(get_school), courses, people
+    (school,) = await ledger.query(get_school)
+    (course,) = courses
+    (author,) = people
     keys = await ledger.query(list_signing_keys, report.author)
     key = next((row.public for row in keys if report.verify(school.cluster_id, row.public)), None)
     if key is None or author.role is Role.STUDENT:

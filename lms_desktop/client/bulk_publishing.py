@@ -143,7 +143,8 @@ async def post_items(
 
     Publishing a quiz discloses its questions, so for a quiz the time of publication moves too.
     """
-    now, notes = await session.now_ms(), []
+    now = await session.now_ms()
+    notes = []
 
     async def post(item: PlanItem) -> None:
         if item.row.is_section:
@@ -152,7 +153,8 @@ async def post_items(
             )
             if place.section != item.plan_id:
                 return  # Its items join the section of the same title.
-        due, publish_at = shift_by_days(item.due, days, session.zone)[0], None
+        due = shift_by_days(item.due, days, session.zone)[0]
+        publish_at = None
         if item.scheduled_at is not None:
             publish_at = shift_by_days(item.scheduled_at, days, session.zone)[0]
             if publish_at <= now:
@@ -179,14 +181,18 @@ async def post_items(
 
 async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem]) -> list[Edit]:
     """Return what publishing the overdue assignments and quizzes among `items` does to the gradebook."""
-    course, now = plan.course.course, await session.now_ms()
-    scheme, bank, edits = await load_scheme(session, course), ItemBank(session, course), []
+    course = plan.course.course
+    now = await session.now_ms()
+    scheme = await load_scheme(session, course)
+    bank = ItemBank(session, course)
+    edits = []
     for item in items:
         if item.draft is None or not has_passed(item.due, now):
             continue
         if item.quiz_draft is None:
             assert isinstance(item.draft, Draft)
-            content, row = item.draft.content, item.draft.row
+            content = item.draft.content
+            row = item.draft.row
             audience = await load_audience(session, course, row.draft, selected_only=content.selected_only)
             edits.append(add_assignment(content, scheme.rule_for(row.stable_id), audience.assigned))
             continue

@@ -98,10 +98,12 @@ class AdministratorOverview:
 
 async def load_student_overview(session: Session) -> StudentOverview:
     """Load the student's due assignments, feedback, new materials, replies and progress."""
-    user_id, now = session.person.number, await session.now_ms()
+    user_id = session.person.number
+    now = await session.now_ms()
     materials = await session.query(list_unread_materials, user_id)
     replies = await session.query(list_unread_replies, user_id)
-    announcements, rewraps = await list_recent_announcements(session), await list_pending_rewraps(session)
+    announcements = await list_recent_announcements(session)
+    rewraps = await list_pending_rewraps(session)
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     return StudentOverview(
         await session.query(list_outstanding_assignments, user_id, now, accommodations),
@@ -118,7 +120,8 @@ async def load_student_overview(session: Session) -> StudentOverview:
 
 async def load_instructor_overview(session: Session) -> InstructorOverview:
     """Load the instructor's grading queue, unanswered questions and missing submissions."""
-    user_id, now = session.person.number, await session.now_ms()
+    user_id = session.person.number
+    now = await session.now_ms()
     courses = await session.query(list_courses, user_id)
     materials = await _list_unread_materials(session, courses)
     announcements = await list_recent_announcements(session)

@@ -69,11 +69,16 @@ from lms_desktop.wire import (
     required_version,
 )
 
-SUBMISSION, GRADE, OVERRIDE = "submission", "grade", "override"
-EXCHANGE, QUESTION, POST = "exchange", "question", "post"
+SUBMISSION = "submission"
+GRADE = "grade"
+OVERRIDE = "override"
+EXCHANGE = "exchange"
+QUESTION = "question"
+POST = "post"
 GRADE_FILE = "gradefile"
 """Item types for the encryption context. These values are part of the stored format."""
-QUESTION_PADDING_STEP, ANSWER_PADDING_STEP = 2_500, 8_250
+QUESTION_PADDING_STEP = 2_500
+ANSWER_PADDING_STEP = 8_250
 """Tutor questions and answers are padded to a multiple of these sizes in bytes.
 
 An answer with three quotations fits one step, even in Greek or Cyrillic, and the longest exchange still fits

@@ -27,7 +27,8 @@ def now_ms() -> int:
 
 def format_day(ms: int, zone: str, now_ms: int) -> str:
     """Format as "today", "tomorrow", "yesterday" or "Fri 27 Nov", adding the year if it differs."""
-    moment, now = to_local(ms, zone), to_local(now_ms, zone)
+    moment = to_local(ms, zone)
+    now = to_local(now_ms, zone)
     relative = {0: _("today"), 1: _("tomorrow"), -1: _("yesterday")}.get((moment.date() - now.date()).days)
     return relative or format_short_date(moment, year=moment.year != now.year)
 
@@ -96,7 +97,9 @@ def format_time_ago(ms: int, zone: str, now_ms: int) -> str:
     return format_datetime(ms, zone, now_ms)
 
 
-KILOBYTE, MEGABYTE, GIGABYTE = 1_000, 1_000_000, 1_000_000_000
+KILOBYTE = 1_000
+MEGABYTE = 1_000_000
+GIGABYTE = 1_000_000_000
 
 
 def format_collected(saved_ms: int, zone: str, now_ms: int) -> str:

@@ -119,14 +119,12 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
     role = session.person.role
     if role == Role.STUDENT:
         overview = await load_student_overview(session)
-        items, announcements = (
-            [
-                *_student_items(overview),
-                *await _assignment_items(session, [*overview.due, *overview.practice]),
-                *await _submission_conflict_items(session),
-            ],
-            overview.announcements,
-        )
+        items = [
+            *_student_items(overview),
+            *await _assignment_items(session, [*overview.due, *overview.practice]),
+            *await _submission_conflict_items(session),
+        ]
+        announcements = overview.announcements
     else:
         accommodations = await load_accommodations(session)
         items = [
@@ -205,10 +203,12 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
     for reply in overview.replies:
         subtitle = reply.assignment_title or reply.course_title
         if reply.to_class or reply.question is None:
-            kind, number = InboxKind.CLASS_ANSWER, reply.item
+            kind = InboxKind.CLASS_ANSWER
+            number = reply.item
             title = _("Answer shared with the class: “{title}”").format(title=reply.title)
         else:
-            kind, number = InboxKind.REPLY, reply.question
+            kind = InboxKind.REPLY
+            number = reply.question
             title = _("{name} replied to your question").format(name=reply.name)
         key = (kind, reply.item)
         items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
@@ -254,12 +254,15 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
     new: list[InboxItem] = []
     for row in outstanding:
         if row.needs_resubmission:
-            title, timestamp = _("Resubmission requested: “{title}”"), row.released_at or 0
+            title = _("Resubmission requested: “{title}”")
+            timestamp = row.released_at or 0
         elif row.assignment in unseen:
-            title, timestamp = _("New assignment: “{title}”"), unseen[row.assignment]
+            title = _("New assignment: “{title}”")
+            timestamp = unseen[row.assignment]
         else:
             continue
-        kind, title = InboxKind.ASSIGNMENT, title.format(title=row.title)
+        kind = InboxKind.ASSIGNMENT
+        title = title.format(title=row.title)
         key = (kind, row.assignment, row.submission)
         items = returned if row.needs_resubmission else new
         items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
@@ -284,7 +287,8 @@ async def _submission_conflict_items(session: Session) -> list[InboxItem]:
                 else _("Your latest submission will not be graded: “{title}”")
             )
             title = template.format(title=last.title)
-            key, subtitle = (InboxKind.CONFLICT, last.submission), rows[0].course_title
+            key = (InboxKind.CONFLICT, last.submission)
+            subtitle = rows[0].course_title
             items.append(
                 InboxItem(
                     InboxKind.CONFLICT, key, title, subtitle, last.timestamp, assignment, rows[0].course
@@ -298,10 +302,12 @@ async def _regrade_items(session: Session) -> list[InboxItem]:
     person = session.person.number
     if session.person.role is Role.STUDENT:
         rows = await session.query(list_regrade_replies, person, await session.now_ms() - REPLY_NOTICE_TTL_MS)
-        kind, title = InboxKind.FEEDBACK, _("Your regrade request was answered: “{title}”")
+        kind = InboxKind.FEEDBACK
+        title = _("Your regrade request was answered: “{title}”")
     else:
         rows = await session.query(list_open_regrade_requests, person)
-        kind, title = InboxKind.REGRADE, _("Regrade request: “{title}”")
+        kind = InboxKind.REGRADE
+        title = _("Regrade request: “{title}”")
     return [
         InboxItem(
             kind,
@@ -371,12 +377,14 @@ async def _late_submission_items(
             late.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in late.items():
-        n, newest = len(rows), max(row.submitted or 0 for row in rows)
+        n = len(rows)
+        newest = max(row.submitted or 0 for row in rows)
         title = ngettext(
             "{n} late submission to review: “{title}”", "{n} late submissions to review: “{title}”", n
         ).format(n=n, title=rows[0].title)
         key = (InboxKind.LATE, assignment, newest)
-        subtitle, course = rows[0].course_title, rows[0].course
+        subtitle = rows[0].course_title
+        course = rows[0].course
         items.append(InboxItem(InboxKind.LATE, key, title, subtitle, newest, assignment, course))
     return items
 
@@ -457,7 +465,8 @@ async def _edit_conflict_items(session: Session) -> list[InboxItem]:
 
 async def _grade_conflict_items(session: Session) -> list[InboxItem]:
     """Tell a grader whose grade was not applied until they resolve it, and their colleague for a week."""
-    person, kind = session.person.number, InboxKind.GRADE_CONFLICT
+    person = session.person.number
+    kind = InboxKind.GRADE_CONFLICT
     since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
     items = [
         InboxItem(

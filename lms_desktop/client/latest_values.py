@@ -58,7 +58,8 @@ class ValueWriter:
             InvalidInputError: The value exceeds `MAX_VALUE_BYTES` or `MAX_VALUE_BLOBS`.
             SignedOutError: The session is locked.
         """
-        session, blobs = self.session, blobs or {}
+        session = self.session
+        blobs = blobs or {}
         if len(ciphertext) > MAX_VALUE_BYTES or len(blobs) > MAX_VALUE_BLOBS:
             raise InvalidInputError(_("Your work is too large to save."), hint=_("Remove some of it."))
         if self._log_time is None:

@@ -67,7 +67,9 @@ SOCKET_OPTIONS = (
 
 Heartbeats and a RECONNECT_IVL of -1 are avoided because either can crash libzmq 4.3.5.
 """
-_HELLO_ID, _SUBSCRIBE_ID, _FIRST_CALL_ID = 1, 2, 3
+_HELLO_ID = 1
+_SUBSCRIBE_ID = 2
+_FIRST_CALL_ID = 3
 
 log = logging.getLogger(__name__)
 
@@ -298,7 +300,8 @@ class NodeClient(Link):
                 raise TimeoutError
             await connection.closed
         finally:
-            was_connected, self._connection = self.connected, None
+            was_connected = self.connected
+            self._connection = None
             connection.close()
             if was_connected:
                 self._emit(ConnectionChanged(connected=False))

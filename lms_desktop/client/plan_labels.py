@@ -165,7 +165,8 @@ def _describe_material(summary: ItemSummary) -> str:
         return _("Link to {host}").format(host=link_host(summary.text))
     if summary.kind is ItemKind.PAGE:
         return _("Page")
-    count, size = summary.files, format_size(summary.size)
+    count = summary.files
+    size = format_size(summary.size)
     if count == 1 or file_type(summary.text) is FileType.MEDIA:
         return f"{summary.text}, {size}"
     return ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)

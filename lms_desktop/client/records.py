@@ -94,7 +94,8 @@ async def save_record(  # noqa: PLR0913
     if assignment and not student:
         rows = await session.query(get_stable_id, course, assignment)
         assignment = rows[0].stable_id if rows else assignment
-    address, label = RecordAddress(course, assignment, student, slot), record_label(content.TYPE)
+    address = RecordAddress(course, assignment, student, slot)
+    label = record_label(content.TYPE)
     await _require_known_format(session, type(content), address, [student])
     links = linked_blobs or {}
     edited_at = None if session.person.role is Role.STUDENT else await session.edit_time()
@@ -129,12 +130,14 @@ async def save_student_records(
     Returns:
         False if it stopped for lack of a quorum.
     """
-    staff, writes = await session.decryptor.staff_recipients(course, list(contents)), []
+    staff = await session.decryptor.staff_recipients(course, list(contents))
+    writes = []
     for kind in set(map(type, contents.values())):
         await _require_known_format(session, kind, RecordAddress(course, assignment, 0, 0), list(contents))
     for student, content in contents.items():
         if _attached_blob(content) is None:
-            address, label = RecordAddress(course, assignment, student, 0), record_label(content.TYPE)
+            address = RecordAddress(course, assignment, student, 0)
+            label = record_label(content.TYPE)
             build = await prepare_save(session, content, address, None, release=False, staff=staff[student])
             writes.append(BatchWrite(build, label, label))
         else:
@@ -178,7 +181,8 @@ async def prepare_save(  # noqa: PLR0913
         )
     course, assignment, student, slot = address
     readers = content.POLICY.readers
-    staff, reader = staff or await session.decryptor.staff_recipient(course, student), None
+    staff = staff or await session.decryptor.staff_recipient(course, student)
+    reader = None
     if release or readers is Readers.STUDENT:
         reader = await session.decryptor.student_recipient(student)
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
@@ -188,7 +192,8 @@ async def prepare_save(  # noqa: PLR0913
     command = OwnRecordSave if student == session.person.number else RecordSave
 
     def build(command_id: CommandRef) -> RecordSave:
-        key, context = generate_item_key(), command_id.context(content.TYPE, course, assignment)
+        key = generate_item_key()
+        context = command_id.context(content.TYPE, course, assignment)
         item = encrypt_item(content, context, staff=staff, student=reader, item_key=key)
         disclosed_key = key if secret is None else mask_key(key, secret, item.commitment)
         return command(

@@ -324,13 +324,12 @@ class Session:
     async def refresh_settings(self) -> None:
         """Reload the school's settings and rules version from the ledger."""
         (row,) = await self.query(get_school)
-        self.sort_by_surname, self.rules_version = row.sort_by_surname, row.rules_version
-        self.school, self.zone, self.student_pins, self.safety_message = (
-            row.name,
-            row.zone,
-            row.student_pins,
-            row.safety_message,
-        )
+        self.sort_by_surname = row.sort_by_surname
+        self.rules_version = row.rules_version
+        self.school = row.name
+        self.zone = row.zone
+        self.student_pins = row.student_pins
+        self.safety_message = row.safety_message
         if not self.can_use_pin:
             self._pin = None
 
@@ -441,7 +440,8 @@ class Session:
             yield
         except BaseException:
             # A command may be lost. Start a new client session so later ones do not wait for the gap.
-            self._client_session, self._seq = random_bytes(CLIENT_SESSION_BYTES), 0
+            self._client_session = random_bytes(CLIENT_SESSION_BYTES)
+            self._seq = 0
             raise
         self._seq += count
 
@@ -475,7 +475,8 @@ class Session:
             self._checkpoint_attempted = True
             position = await self.checkpoints.position_to_sign(await self.now_ms())
             if position is not None:
-                keys, command_id = self.keys, self.new_command_id()
+                keys = self.keys
+                command_id = self.new_command_id()
                 envelope = self.sign(
                     keys, command_id, Checkpoint(position.epoch, position.index, position.head)
                 )

@@ -135,7 +135,8 @@ class FirstSignIn:
         Raises:
             SignInError: The invitation is no longer valid, or the command did not commit in time.
         """
-        session, label = self._session, _("First sign-in")
+        session = self._session
+        label = _("First sign-in")
         timeouts = session.link.timeouts
         item = await session.link.call(Submit(self._envelope, None, label), timeout_s=timeouts.outbox_s)
         item = await session.wait_for_state(
@@ -198,7 +199,8 @@ async def open_invitation(
         person=person.number,
         prepared=prepared,
     )
-    signing, encryption = keys.signing, keys.encryption.public
+    signing = keys.signing
+    encryption = keys.encryption.public
     claim = people.acceptance_message(school.cluster_id, person.number, signing.public, encryption, wrapped)
     command = InvitationAccept(person.number, signing.public, encryption, wrapped, signing.sign(claim))
     envelope = Envelope(

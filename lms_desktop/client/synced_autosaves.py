@@ -45,7 +45,8 @@ def _context(topic: str, course: int, assignment: int, student: int) -> Encrypti
 
 async def encrypt_value(session: Session, row: AssignmentRow, content: ItemPlaintext) -> bytes:
     """Encrypt a value of the topic `content.TYPE` for the signed-in student and their staff."""
-    student, decryptor = session.person.number, session.decryptor
+    student = session.person.number
+    decryptor = session.decryptor
     staff = await decryptor.staff_recipient(row.course, student)
     context = _context(content.TYPE, row.course, row.assignment, student)
     item = encrypt_item(content, context, staff=staff, student=decryptor.own_recipient())
@@ -56,7 +57,9 @@ class AutosaveSlot:
     """The register in which one sign-in saves one piece of work, so that it overwrites no other's."""
 
     def __init__(self, session: Session) -> None:
-        self._session, self._slot, self._counter = session, random_bytes(8), 0
+        self._session = session
+        self._slot = random_bytes(8)
+        self._counter = 0
         self._signed: tuple[ItemPlaintext, LatestValue] | None = None
         self._merged: list[LatestValue] = []
 
@@ -168,7 +171,8 @@ async def read_saved(
 
 async def _unwrap(session: Session, course: int, value: LatestValue, item: _EncryptedValue) -> bytes:
     if value.author == session.person.number and item.student is not None:
-        wrapped, reader = item.student, session.keys.encryption
+        wrapped = item.student
+        reader = session.keys.encryption
         if wrapped.key != session.person.key:
             restored = await _load_restored_keys(session, course, value.author)
             if item.commitment in restored:

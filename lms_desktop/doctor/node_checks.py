@@ -459,7 +459,8 @@ async def check_backup(link: NodeClient) -> list[Finding]:
         state = await link.call(GetBackupState(), timeout_s=REQUEST_TIMEOUT_S)
     except NodeRequestError:  # not a cluster member yet
         return []
-    local_backup, last = state.completed, state.last
+    local_backup = state.completed
+    last = state.last
     if not state.folder:
         if last is not None and int(time.time() * 1000) - last.created_ms <= OVERDUE_MS:
             return [Finding("backup", Health.OK, _("Backups run on {machine}.").format(machine=last.machine))]

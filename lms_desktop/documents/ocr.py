@@ -26,7 +26,8 @@ class Tesseract:
         import tesserocr
 
         model = resource("tutor", "latin.traineddata")
-        self._line, self._block = tesserocr.RIL.TEXTLINE, tesserocr.RIL.BLOCK
+        self._line = tesserocr.RIL.TEXTLINE
+        self._block = tesserocr.RIL.BLOCK
         self._engine = tesserocr.PyTessBaseAPI(str(model.parent), model.stem, psm=tesserocr.PSM.AUTO)
         self._engine.SetVariable("thresholding_method", "2")  # Sauvola handles uneven lighting
         self._upside_down = False  # try the previous page's orientation first
@@ -47,7 +48,9 @@ class Tesseract:
         self._engine.SetImage(page)
         self._engine.SetSourceResolution(OCR_DPI)
         self._engine.Recognize()
-        lines, accepted_chars, rejected_chars = [], 0, 0
+        lines = []
+        accepted_chars = 0
+        rejected_chars = 0
         iterator = self._engine.GetIterator()
         while iterator is not None and not iterator.Empty(self._line):
             line = iterator.GetUTF8Text(self._line).strip()

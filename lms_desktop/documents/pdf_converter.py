@@ -66,7 +66,8 @@ def main() -> int:
 def _convert(request: dict[str, Any]) -> dict[str, Any]:
     folder = Path(request["into"])
     part_paths: list[Path] = []
-    pages, all_missing = 0, ""
+    pages = 0
+    all_missing = ""
     for number, part in enumerate(request["parts"]):
         path = folder / f"{number}.pdf"
         try:

@@ -199,9 +199,11 @@ def _has_large_pictures(page: Any, text_page: Any) -> bool:
 
     area = 0.0
     for picture in page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]):
-        bounds, form = picture.get_bounds(), picture.container
+        bounds = picture.get_bounds()
+        form = picture.container
         while form is not None:
-            bounds, form = form.get_matrix().on_rect(*bounds), form.container
+            bounds = form.get_matrix().on_rect(*bounds)
+            form = form.container
         if len(text_page.get_text_bounded(*bounds)) <= _MAX_CHARS_OVER_PICTURE:
             area += (bounds[2] - bounds[0]) * (bounds[3] - bounds[1])
     return bool(area >= _MIN_PICTURE_AREA * page.get_width() * page.get_height())

@@ -56,7 +56,8 @@ class Admission:
         """
         async with self._lock:
             require(self._node.connected, Refusal.BUSY)
-            stale, self._stale = self._stale, 0
+            stale = self._stale
+            self._stale = 0
             try:
                 await self._load(stale)
             except BaseException:
@@ -70,7 +71,8 @@ class Admission:
             RefusedError: The device may not be connected now.
         """
         require(self.origin, Refusal.DISABLED)
-        device, now = self._devices.get(public), self.now_ms()
+        device = self._devices.get(public)
+        now = self.now_ms()
         if device is None or device.expires <= now:
             is_behind = self.status is None or self.status.catch_up_percent is not None
             raise RefusedError(Refusal.BUSY if is_behind else Refusal.NOT_PAIRED)
@@ -83,7 +85,8 @@ class Admission:
     async def _load(self, stale: int) -> None:
         node = self._node
         if stale & _SETTINGS:
-            info, self.status = await node.hello(), await node.call(GetStatus())
+            info = await node.hello()
+            self.status = await node.call(GetStatus())
             (settings,) = await node.query(get_access_settings)
             is_designated = settings.machine == info.machine and not self.status.is_removed
             self.cluster_id = info.cluster_id or b""

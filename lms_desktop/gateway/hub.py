@@ -218,7 +218,8 @@ class Hub:
                 for connection in self._connections.get(item.author, ()):
                     connection.publish(item.key, event)
             case StatusChanged(status=status):
-                previous, self.admission.status = self.admission.status, status
+                previous = self.admission.status
+                self.admission.status = status
                 if previous is None or previous.quorum != status.quorum:
                     for connection in self._all_connections():
                         connection.publish(StatusChanged, StatusChanged(redact_status(status)))
@@ -228,7 +229,8 @@ class Hub:
                     self.close()
 
     async def _review(self) -> None:
-        changes, self._changes = self._changes, ChangeSet()
+        changes = self._changes
+        self._changes = ChangeSet()
         try:
             await self.admission.refresh()
         except (RefusedError, ClientError):

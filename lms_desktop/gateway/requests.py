@@ -210,7 +210,8 @@ class StudentRequests:
         require(page.decode_rows(RemoteRow))
 
     async def _run_query(self, request: local.RunQuery) -> local.RowsPage:
-        name, arguments = request.name, bytes(request.arguments)
+        name = request.name
+        arguments = bytes(request.arguments)
         require(len(arguments) <= MAX_ARGUMENT_BYTES)
         if authorise_query(self.student, name, arguments) is None:
             log.info("refused %s for person %d", name if name in QUERIES else "a query", self.student)

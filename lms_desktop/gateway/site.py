@@ -63,7 +63,8 @@ def prepare_site() -> Path:
     folder = WEB_FOLDER
     if not filesystem.is_writable(Path(sys.prefix)):
         folder = platformdirs.user_cache_path(APP_NAME, appauthor=False) / "web"
-    site, version_file = folder / "site", folder / "site.sha256"
+    site = folder / "site"
+    version_file = folder / "site.sha256"
     try:
         files = _installed_files()
         version = _digest(files | {"assets": repr(ASSETS).encode(), "builder": Path(__file__).read_bytes()})
@@ -131,7 +132,8 @@ def _translate_messages() -> bytes:
 
 def _bundle(files: Files) -> Files:
     """Pack the Python files, and adapt the assets to being loaded without a JavaScript bundler."""
-    site, library = {}, {}
+    site = {}
+    library = {}
     for name, data in sorted(files.items()):
         if name.startswith("python/"):
             library[name.removeprefix("python/")] = data

@@ -144,7 +144,8 @@ class AppService:
 
     def update_alarms(self) -> None:
         """Raise or clear the alarms about file storage. Call once a second."""
-        store, alarms = self._store, self._host.alarms
+        store = self._store
+        alarms = self._host.alarms
         missing = self.reconciler.overdue_count if self._was_storage_node else 0
         alarms.set_if(bool(store.full_reason), Alarm.BLOB_STORE_FULL, reason=store.full_reason)
         alarms.set_if(self._cache.is_disk_low and not store.full_reason, Alarm.DISK_LOW)

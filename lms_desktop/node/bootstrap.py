@@ -74,10 +74,8 @@ def open_node_state(
     discard_interrupted_restore(folder, storage)
     cluster = cluster_file.load_cluster_info(folder)
     configured = cluster or provisioning
-    expected_id, stored_id = (
-        configured.cluster_id if configured is not None else None,
-        _stored_cluster_id(storage),
-    )
+    expected_id = configured.cluster_id if configured is not None else None
+    stored_id = _stored_cluster_id(storage)
     if stored_id is not None and expected_id is not None and stored_id != expected_id:
         raise ClusterMismatchError(
             translatable("The database in this folder belongs to a different school"),
@@ -172,7 +170,8 @@ def bootstrap_cluster(
         NodeError: A command was rejected. Nothing is written.
     """
     payloads = [(EntryType.GENESIS, genesis.raw), *((EntryType.COMMAND, command) for command in commands)]
-    head, entries = ZERO_HEAD, []
+    head = ZERO_HEAD
+    entries = []
     for index, (entry_type, payload) in enumerate(payloads, 1):
         head = entry_head(head, index, 1, entry_type, now_ms, payload)
         entries.append(Entry(index, 1, entry_type, now_ms, payload, head))

@@ -67,7 +67,7 @@ _log = logging.getLogger(__name__)
 class ClusterMember:
     """Creates, starts, ticks and closes a member's components. Construct it on the node's event loop."""
 
-    def __init__(
+    def __init__(  # noqa: PLR0915 (wiring, without branches)
         self,
         local_machine: LocalMachine,
         storage: LogStorage,
@@ -83,7 +83,8 @@ class ClusterMember:
         self._server = server
         self._options = options
         self._lifecycle = lifecycle
-        clock, restart = options.clock, lifecycle.restart
+        clock = options.clock
+        restart = lifecycle.restart
         verify_log_tail(storage, ledger, storage.last_index)
         transport.set_header(local_machine.header)
         self.host = host = RaftHost(
@@ -154,7 +155,8 @@ class ClusterMember:
         self._sleep_inhibitor = SleepInhibitor()
         self._ticker: asyncio.TimerHandle | None = None
         self._published_status: NodeStatus | None = None
-        self._leaderless_ticks, self._catch_up = 0, CatchUpTracker()
+        self._leaderless_ticks = 0
+        self._catch_up = CatchUpTracker()
         to_start = (
             app_service,
             host,
@@ -231,7 +233,8 @@ class ClusterMember:
 
     def status(self) -> NodeStatus:
         """Return the status that is published to apps."""
-        ledger, host = self._ledger, self.host
+        ledger = self._ledger
+        host = self.host
         return NodeStatus(
             self._role,
             host.leader,
@@ -318,7 +321,8 @@ class ClusterMember:
     def _machine_info(self, record: MachineRecord, observation: PeerObservation | None) -> MachineInfo:
         number = record.number
         report = self._gossip.reports[number] if self._gossip.has_recent_report(number) else None
-        now, is_local = self._options.clock.utc_ms(), number == self.host.machine
+        now = self._options.clock.utc_ms()
+        is_local = number == self.host.machine
         if not record.active:
             observation = None
         elif is_local:

@@ -110,7 +110,9 @@ class Node:
             if self._provisioning is not None and self._provisioning.guest:
                 guest.clear_stale_identity(self._folder)
             state = open_node_state(storage, self._provisioning, self._clock.utc_ms(), stack)
-            self.identity, self._storage, self._ledger = state.identity, state.storage, state.ledger
+            self.identity = state.identity
+            self._storage = state.storage
+            self._ledger = state.ledger
             self._listen(stack)
             self._server.write_link_file()
             self._resume_or_join(state)
@@ -336,7 +338,8 @@ class Node:
 
     def _run_admin_request(self, request: local.RunAdminRequest) -> Any:
         """Run a request that an administrator signed for this machine and boot."""
-        signed, cluster_id = SignedRequest.parse(request.signed_request), self.cluster_id
+        signed = SignedRequest.parse(request.signed_request)
+        cluster_id = self.cluster_id
         key = active_signing_key(self._storage.db, signed.author, Role.ADMINISTRATOR)
         if (
             cluster_id is None
@@ -358,7 +361,8 @@ class Node:
             return
         if self.lifecycle.state is not MachineState.FRESH:
             raise InvalidMachineStateError(self.lifecycle.state)
-        identity, machine = self.identity, genesis.machine
+        identity = self.identity
+        machine = genesis.machine
         if (machine.signing_public, machine.curve_public, machine.incarnation) != (
             identity.signing.public,
             identity.curve.public,

@@ -126,11 +126,14 @@ class ScheduledPublisher:
 
     async def _decrypt_files(self, encrypted_manifest: bytes, draft: DraftContent, course: int) -> None:
         """Store the draft's files as the plaintext blob that its content references."""
-        online, key = self._host.transport.online_peers, draft.file_key(course)
+        online = self._host.transport.online_peers
+        key = draft.file_key(course)
         digests = Manifest.decode(await self._swarm.fetch_manifest(encrypted_manifest, online)).hashes
-        hashes, size = [], 0
+        hashes = []
+        size = 0
         for number, digest in enumerate(digests):
-            ciphertext, last = await self._swarm.fetch_chunk(digest, online), number == len(digests) - 1
+            ciphertext = await self._swarm.fetch_chunk(digest, online)
+            last = number == len(digests) - 1
             data = await asyncio.to_thread(key.decrypt_chunk, number, ciphertext, last=last)
             hashes.append(chunk_hash(data))
             size += len(data)

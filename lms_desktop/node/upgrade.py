@@ -62,7 +62,8 @@ def check_versions(folder: Path) -> bool:
     Raises:
         DataVersionError: The data is too new or too old for this release.
     """
-    is_pending, path = bool(list(_outdated_stores(folder))), folder / LEDGER_FILE
+    is_pending = bool(list(_outdated_stores(folder)))
+    path = folder / LEDGER_FILE
     with suppress(OSError, sqlite3.Error, UnicodeError), migrations.connect_read_only(path) as db:
         if _replay_target(db) is not None:
             if is_rules_version_unsupported(db):
@@ -182,7 +183,8 @@ async def _rebuild(
     on_progress: Callable[[int], None],
 ) -> None:
     """Recreate the derived tables up to `applied`, and commit if they have the same digest."""
-    db, path = storage.db, storage.path
+    db = storage.db
+    path = storage.path
     if shutil.disk_usage(path.parent).free < _space_needed(path.parent):
         raise DiskFullError("no space for the write-ahead log")
     _log.info("replaying %d entries for version %s", applied, __version__)
@@ -191,7 +193,8 @@ async def _rebuild(
     try:
         snapshot_index = last_snapshot_point(db, applied, snapshot_interval)
         with closing(Ledger(db, storage)) as ledger, ExitStack() as stack:
-            queue, percent = ApplyQueue(partial(_read_entries, storage), ledger.prepare), 0
+            queue = ApplyQueue(partial(_read_entries, storage), ledger.prepare)
+            percent = 0
             ledger.ends_batch = lambda outcome: outcome.index == snapshot_index
             while ledger.applied < applied:
                 outcomes = ledger.apply(queue.next_batch(ledger.applied, applied))

@@ -67,12 +67,10 @@ class Alarm(Enum):
     ) -> "Alarm":
         alarm = object.__new__(cls)
         alarm._value_ = name
-        alarm.message, alarm.remedy, alarm.disables, alarm.self_healing = (
-            message,
-            remedy,
-            disables,
-            self_healing,
-        )
+        alarm.message = message
+        alarm.remedy = remedy
+        alarm.disables = disables
+        alarm.self_healing = self_healing
         return alarm
 
     # --- Divergence and corruption ---

@@ -514,7 +514,8 @@ def _reported(case: CodeTest, run: RunResult, weights: dict[str, float]) -> Iter
                 name, status, message, output, points = msgspec.json.decode(
                     event.text, type=tuple[str, CaseStatus, str, str, float | None]
                 )
-                weight, credit = weights[name], 0.0
+                weight = weights[name]
+                credit = 0.0
             except (msgspec.MsgspecError, KeyError):
                 continue
             if points is not None and weight:
@@ -529,7 +530,8 @@ def _reported(case: CodeTest, run: RunResult, weights: dict[str, float]) -> Iter
 
 
 def _explain(run: RunResult) -> tuple[CaseStatus, str]:
-    reasons, errors = run.text("unavailable", "different")[:1_000], run.text("stderr")[-4_000:]
+    reasons = run.text("unavailable", "different")[:1_000]
+    errors = run.text("stderr")[-4_000:]
     outcome = RunOutcome.UNSUPPORTED if reasons else run.outcome
     summary = _("The test did not run.") if outcome is RunOutcome.OK else describe_outcome(outcome)
     details = errors if reasons in errors else reasons + errors

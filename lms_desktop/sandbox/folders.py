@@ -37,7 +37,8 @@ def check_program_size(size: int) -> None:
 
 def read_program(folder: Path) -> ProgramFiles:
     """Read a folder, except links, hidden folders and environments. Raises `ProgramFilesError`."""
-    files, size = {}, 0
+    files = {}
+    size = 0
     for name, path in _walk(folder):
         if not path.is_symlink() and path.is_file():
             data = files[name] = _read(path)
@@ -59,7 +60,9 @@ def read_tests(paths: Sequence[Path], script: str = "main.py") -> ImportedTests:
     Raises:
         ProgramFilesError: The folder or archive cannot be read, or holds too much.
     """
-    files, skipped, size = {}, {}, 0
+    files = {}
+    skipped = {}
+    size = 0
     for count, (name, open_file) in enumerate(_entries(paths)):
         if count > 2 * MAX_TESTS:
             raise suite_size_error()
@@ -134,7 +137,8 @@ def _zip_entries(path: Path) -> Iterator[_Entry]:
             raise suite_size_error()
         archive = zipfile.ZipFile(path)
     except _READ_ERRORS as error:
-        message, hint = _("The archive is damaged or incomplete."), _("Download or create it again.")
+        message = _("The archive is damaged or incomplete.")
+        hint = _("Download or create it again.")
         raise ProgramFilesError(message, location=path.name, hint=hint) from error
     with archive:
         for info in archive.infolist():

@@ -114,7 +114,8 @@ class Sandbox:
             SandboxUnavailableError: This computer cannot run programs.
             ProcessCancelledError: `stop` was set.
         """
-        process, result = self._start(), RunResult()
+        process = self._start()
+        result = RunResult()
 
         def receive(update: RunUpdate) -> None:
             result.events += (event for event in update.events if event.kind != "drawing")
@@ -152,14 +153,16 @@ class Sandbox:
     def _supervise(
         self, process: LimitedProcess, start: StartRun, receive: Callable[[RunUpdate], None]
     ) -> RunOutcome:
-        limits, deadline = start.limits, time.monotonic() + start.limits.wall_s
+        limits = start.limits
+        deadline = time.monotonic() + start.limits.wall_s
         initial_size, initial_count = _folder_usage(start.folder)
         # A file that is deleted while open still takes space, so count the subprocess's writes too.
         write_limit = _bytes_written(process.pid) + _MAX_REWRITES * limits.disk
         request: StartRun | PollRun = start
         while not self.stop.is_set():
             response = process.call(msgspec.msgpack.encode(request))
-            update, request = msgspec.msgpack.decode(response, type=RunUpdate), PollRun()
+            update = msgspec.msgpack.decode(response, type=RunUpdate)
+            request = PollRun()
             receive(update)
             write_limit += len(response)
             size, count = _folder_usage(start.folder)
@@ -218,7 +221,9 @@ def remove_abandoned_folders() -> None:
 
 def _folder_usage(root: str) -> tuple[int, int]:
     """Return the bytes and entries under a folder, without following links."""
-    size, count, pending = 0, 0, [root]
+    size = 0
+    count = 0
+    pending = [root]
     while pending:
         with suppress(OSError), os.scandir(pending.pop()) as entries:
             for entry in entries:

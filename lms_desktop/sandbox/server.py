@@ -183,7 +183,8 @@ class SandboxServer:
     def _spawn(self, request: str) -> str:
         if self._child is not None:
             return self._child.call("stop", RunOutcome.UNSUPPORTED)
-        parent, spawn = self._run, msgspec.json.decode(request, type=SpawnChild)
+        parent = self._run
+        spawn = msgspec.json.decode(request, type=SpawnChild)
         parent.children += 1
         child = _ChildRun(parent, spawn)
         Path(parent.request.folder, child.stdin_name).write_bytes(spawn.stdin.encode("latin-1"))
@@ -204,7 +205,8 @@ class SandboxServer:
         return str(function(store, arguments))
 
     def _execute(self, run: _GuestRun) -> None:
-        request, outcome = run.request, RunOutcome.ERROR
+        request = run.request
+        outcome = RunOutcome.ERROR
         with Store(self._engine) as store:
             run.store = store
             wasi = WasiConfig()  # grants no network, environment or other folders

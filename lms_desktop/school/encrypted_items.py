@@ -184,7 +184,8 @@ def store_item(  # noqa: PLR0913
 
     `item_type`, `course` and `assignment` must be those of the item's encryption context.
     """
-    item, blob = ctx.record_id, command.attached_blob()
+    item = ctx.record_id
+    blob = command.attached_blob()
     insert(
         db,
         "school_items",

@@ -153,7 +153,8 @@ class RecordContent(ItemPlaintext):
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):
             assert cls.TYPE not in RECORD_TYPES, f"duplicate record type {cls.TYPE}"
-            RECORD_TYPES[cls.TYPE], cls.SINCE = cls, cls.POLICY.since
+            RECORD_TYPES[cls.TYPE] = cls
+            cls.SINCE = cls.POLICY.since
 
     @classmethod
     def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
@@ -539,7 +540,8 @@ RECORD_KINDS = (RecordSave.KIND, OwnRecordSave.KIND)
 
 @rule(RecordShare, 302, N_("{who} tried to share course records."), N_("{who} shared {items} in “{course}”."))
 def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext) -> RuleResult:
-    changes, shared = Changes.NOTHING, []
+    changes = Changes.NOTHING
+    shared = []
     for key in command.keys:
         # A group is not an enrolled student, so only instructors pass this for one.
         require_staff_for_student(db, command.course, key.recipient, ctx)
@@ -574,7 +576,8 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
 )
 def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContext) -> RuleResult:
     require_active_course(db, command.course)
-    changes, deleted = Changes.NOTHING, []
+    changes = Changes.NOTHING
+    deleted = []
     versions = [version for item in command.items if (version := _find_version(db, command.course, item))]
     for record_type, address, position in versions:
         policy = RECORD_TYPES[record_type].POLICY

@@ -73,7 +73,8 @@ C = TypeVar("C")
 
 
 def _columns(content: Record) -> dict[str, Any]:
-    files, solutions = getattr(content, "files", None), getattr(content, "solutions", None)
+    files = getattr(content, "files", None)
+    solutions = getattr(content, "solutions", None)
     scale = getattr(content, "scale", None)
     denormalised = {name: getattr(content, name, None) for name in _DENORMALISED_FIELDS}
     images = [read_image_url(url)[0] for url in IMAGE_URL.findall(getattr(content, "text", ""))]

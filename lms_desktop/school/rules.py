@@ -219,7 +219,8 @@ def rule(
     def register(run: Callable[[Database, C, CommandContext], RuleResult]) -> RuleFunction:
         if number:
             assert number not in COMMAND_SPECS
-            command.KIND, command.SINCE = number, since
+            command.KIND = number
+            command.SINCE = since
             COMMAND_SPECS[number] = CommandSpec(
                 command, frozenset(signers), rejected_template, accepted_templates, erase
             )
@@ -457,7 +458,9 @@ def _with_audit(changes: Changes) -> Changes:
 
 def _audit_entry(ctx: CommandContext, kind: int, code: int, result: RuleResult) -> AuditEntry:
     subject = ERASED_TEXT if ctx.erased and result.subject_index == ctx.index else result.subject
-    course, person, count = result.course, result.person, result.count
+    course = result.course
+    person = result.person
+    count = result.count
     return (
         ctx.index,
         ctx.timestamp,

@@ -283,7 +283,8 @@ def _inspect_type(kind: Any) -> _TypeInfo:
     record = kind if isinstance(kind, type) and issubclass(kind, Record) else None
     for part in typing.get_args(kind):
         inner = _inspect_type(part)
-        annotations, record = annotations + inner.annotations, record or inner.record
+        annotations = annotations + inner.annotations
+        record = record or inner.record
     return _TypeInfo(annotations, record)
 
 
@@ -306,7 +307,8 @@ def without_content(record: R) -> R:
 
     An added field keeps its default, so that older entries have the same erased form in every release.
     """
-    added, values = added_fields(type(record)), []
+    added = added_fields(type(record))
+    values = []
     for field in _fields(type(record)):
         value = getattr(record, field.name)
         is_unused = field.name in added and value == added[field.name].default

@@ -10,7 +10,8 @@ def gpu_memory() -> int:
         driver = ctypes.CDLL("nvcuda.dll" if os.name == "nt" else "libcuda.so.1")
     except OSError:
         return 0
-    device, size = ctypes.c_int(), ctypes.c_size_t()
+    device = ctypes.c_int()
+    size = ctypes.c_size_t()
     failed = (
         driver.cuInit(0)
         or driver.cuDeviceGet(ctypes.byref(device), 0)

@@ -127,10 +127,14 @@ def drop_privileges(data_dir: Path) -> str:
     try:
         account = pwd.getpwuid(owner.st_uid)
     except KeyError:  # no passwd entry, e.g. in a container
-        name, group, home = str(owner.st_uid), owner.st_gid, str(data_dir)
+        name = str(owner.st_uid)
+        group = owner.st_gid
+        home = str(data_dir)
         groups = [group]
     else:
-        name, group, home = account.pw_name, account.pw_gid, account.pw_dir
+        name = account.pw_name
+        group = account.pw_gid
+        home = account.pw_dir
         groups = os.getgrouplist(name, group)
     os.setgroups(groups)
     os.setgid(group)

@@ -92,7 +92,9 @@ def parse_reference(text: str) -> Reference:
     """Parse a title, a path or the object of a request. Any text is accepted."""
     numbers: set[tuple[str, str]] = set()
     pages: set[int] = set()
-    labels, words, label = set(), set(), ""
+    labels = set()
+    words = set()
+    label = ""
     for token in _TOKEN.finditer(_use_digits(fold(text))):
         word = token[0]
         if token["numbers"] and label in ("page", "slide"):
@@ -115,9 +117,12 @@ def _label_of(word: str) -> str:
 
 def _use_digits(text: str) -> str:
     """Rewrite "week three" and "third week" as "week 3"."""
-    words, cardinals, ordinals = re.split(r"[\s?!]+", text), _CARDINALS.split(), _ORDINALS.split()
+    words = re.split(r"[\s?!]+", text)
+    cardinals = _CARDINALS.split()
+    ordinals = _ORDINALS.split()
     for index in range(len(words) - 1):
-        first, second = words[index], words[index + 1].rstrip(".,:")
+        first = words[index]
+        second = words[index + 1].rstrip(".,:")
         if second in cardinals and _label_of(first):
             words[index + 1] = str(cardinals.index(second) + 1)
         elif first in ordinals and _label_of(second):

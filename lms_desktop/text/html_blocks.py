@@ -240,7 +240,8 @@ def delimit_tex(tex: str, is_display: bool) -> str:
 
 def _formula(element: Any) -> Span | None:
     """Recognise MathML, and the formulas of MathJax, Canvas, MediaWiki, Moodle's TeX filter and this app."""
-    classes, is_display = element.get("class", "").split(), element.get("display") == "block"
+    classes = element.get("class", "").split()
+    is_display = element.get("display") == "block"
     match element.tag:
         case "span" if "math" in classes and re.fullmatch(r"(?s)\$.+\$", element.text or ""):
             return Span("tex", element.text, spoken=element.get("data-spoken", ""))
@@ -251,7 +252,8 @@ def _formula(element: Any) -> Span | None:
             if not tex:
                 return Span("mathml", " ".join(_xml(element).split()))
         case "script" if element.get("type", "").startswith("math/tex"):
-            tex, is_display = element.text or "", "display" in element.get("type")
+            tex = element.text or ""
+            is_display = "display" in element.get("type")
         case "img" if {"equation_image", "texrender"} & {*classes} or element.get("data-equation-content"):
             tex = element.get("data-equation-content") or element.get("title") or element.get("alt", "")
         case _:
@@ -375,7 +377,8 @@ def _list(element: Any, css: Css, children: Iterable[Block]) -> list[Block]:
             before.append(child)
     attributes: tuple[tuple[str, str], ...] = ()
     if element.tag == "ol":
-        attributes, kind = _counts(element, "start"), element.get("type")
+        attributes = _counts(element, "start")
+        kind = element.get("type")
         style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
         if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
             kind = ("iI" if numbering[2] == "roman" else "aA")[numbering[1] == "upper"]
@@ -398,7 +401,8 @@ def _rebuild_word_lists(root: Any) -> None:
         markers = paragraph.xpath(".//span[contains(@style, 'Ignore')]")
         if not match or not markers:
             continue
-        name, level = match[1], int(match[2])
+        name = match[1]
+        level = int(match[2])
         if stack and paragraph.getprevious() is not stack[0][2]:
             stack = []
         stack = [entry for entry in stack if entry[0] < level or entry[:2] == (level, name)]

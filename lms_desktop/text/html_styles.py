@@ -59,7 +59,8 @@ class TextStyle(NamedTuple):
                 marks.add(mark)
             elif css.get(name) in ("normal", "400"):  # Google Docs wraps everything in such a <b>
                 marks.discard(mark)
-        spacing, font = css.get("white-space", "pre" * (tag == "pre")), css.get("font-family")
+        spacing = css.get("white-space", "pre" * (tag == "pre"))
+        font = css.get("font-family")
         return TextStyle(
             frozenset(marks),
             self.href,
@@ -98,7 +99,8 @@ def _declarations(source: str) -> Css:
 
 def is_coloured(css: Css) -> bool:
     """Return whether text is coloured, highlighted or white. Word processors' greys do not count."""
-    text, background = _rgb(css.get("color", "")), _rgb(css.get("background", ""))
+    text = _rgb(css.get("color", ""))
+    background = _rgb(css.get("background", ""))
     return text == _WHITE or any(max(rgb) - min(rgb) > 80 for rgb in (text, background) if rgb)
 
 

@@ -104,7 +104,8 @@ def _keep_one_language(html: str, language: str, notes: list[str]) -> str:
     parts: list[tuple[str, dict[str, str]]] = []
     position = 0
     for match in _TRANSLATION.finditer(html):
-        before, position = html[position : match.start()], match.end()
+        before = html[position : match.start()]
+        position = match.end()
         codes = re.findall(r"([a-z]+)[\w-]*", (match["codes"] or match["code"]).lower()) or ["other"]
         if not parts or re.sub(r"</?(p|br)\b[^<>]*>|&nbsp;|\s", "", before) or codes[0] in parts[-1][1]:
             parts.append((before, {}))
@@ -181,7 +182,8 @@ class _Notation:
             case "blockquote":
                 return re.sub("(?m)^", "> ", self._children(block))
             case "ul" | "ol":
-                kind, items = attributes.get("type"), []
+                kind = attributes.get("type")
+                items = []
                 for number, item in enumerate(block.children, int(attributes.get("start", 1))):
                     marker = f"{list_marker(kind, number)}) " if kind else f"{number}. "
                     marker = "- " if block.tag == "ul" else marker

@@ -237,7 +237,8 @@ def _formula_block(spans_paragraphs: bool, state: StateBlock, first: int, end: i
     if not silent:
         state.push("paragraph_open", "p", 1)
         inline = state.push("inline", "", 0)
-        inline.content, inline.children = state.getLines(first, last + 1, state.blkIndent, False).strip(), []
+        inline.content = state.getLines(first, last + 1, state.blkIndent, False).strip()
+        inline.children = []
         state.push("paragraph_close", "p", -1)
         state.line = last + 1
     return True
@@ -282,11 +283,14 @@ def _lettered_list(state: StateBlock, first: int, end: int, silent: bool) -> boo
     style, number = start
     if silent:
         return number == 1
-    opening, first_token = state.push("ordered_list_open", "ol", 1), len(state.tokens)
-    opening.markup, opening.attrs = suffix, {"type": style}
+    opening = state.push("ordered_list_open", "ol", 1)
+    first_token = len(state.tokens)
+    opening.markup = suffix
+    opening.attrs = {"type": style}
     if number > 1:
         opening.attrSet("start", number)
-    state.line, is_tight = first, True
+    state.line = first
+    is_tight = True
     while item is not None and item.groups() == (list_marker(style, number), suffix):
         is_tight &= _list_item(state, item, end)
         number += 1
@@ -326,7 +330,8 @@ def _hidden_div(state: StateBlock, first: int, end: int, silent: bool) -> bool:
     if match is None or state.is_code_block(first):
         return False
     if not silent:
-        state.line, depth = first + 1, 1
+        state.line = first + 1
+        depth = 1
         while depth and state.line < end:
             line = state.src[state.bMarks[state.line] : state.eMarks[state.line]].strip()
             if line.startswith(":::"):

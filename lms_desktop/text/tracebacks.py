@@ -96,7 +96,8 @@ def find_traceback(*texts: str) -> Traceback | None:
     text = "\n".join(line for part in texts for line in part.splitlines())
     for error in reversed([*_ERROR.finditer(text)]):
         before = text[: error.start()]
-        name, message = error["name"], (error["message"] or "").strip()
+        name = error["name"]
+        message = (error["message"] or "").strip()
         line_start = before.rpartition("\n")[2].strip()
         is_in_sentence = line_start and not line_start.endswith(".")  # unlike "java.lang."
         if line_start.startswith(("except", "raise", "class")) or (not message and is_in_sentence):

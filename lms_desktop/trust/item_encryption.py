@@ -175,7 +175,8 @@ def unwrap_item_key(
         DecryptionError: It was wrapped for another reader or context, or does not match `commitment`.
     """
     plaintext = encryption_key.decrypt_box(wrapped_key)
-    key, context_hash = plaintext[:KEY_BYTES], plaintext[KEY_BYTES:]
+    key = plaintext[:KEY_BYTES]
+    context_hash = plaintext[KEY_BYTES:]
     if context_hash != tagged_hash(_WRAPPED_KEY_TAG, encode(context)):
         raise DecryptionError(
             translatable("The wrapped key belongs to another item and may have been copied.")
@@ -264,7 +265,8 @@ class CourseKey(Record):
             DecryptionError: It was wrapped for another recipient, course or generation.
         """
         plaintext = recipient_key.decrypt_box(wrapped_key)
-        seed, context_hash = plaintext[:SEED_BYTES], plaintext[SEED_BYTES:]
+        seed = plaintext[:SEED_BYTES]
+        context_hash = plaintext[SEED_BYTES:]
         if context_hash != tagged_hash(_WRAPPED_COURSE_KEY_TAG, encode(self)):
             raise DecryptionError(translatable("The wrapped key belongs to another course or generation."))
         return _verified_key_pair(seed, self.public)

@@ -192,7 +192,8 @@ def decrypt(key: bytes, message: bytes, associated_data: bytes) -> bytes:
     """
     if len(message) < AEAD_OVERHEAD:
         raise DecryptionError(translatable("The ciphertext is truncated."))
-    nonce, ciphertext = message[:NONCE_BYTES], message[NONCE_BYTES:]
+    nonce = message[:NONCE_BYTES]
+    ciphertext = message[NONCE_BYTES:]
     try:
         return sodium.crypto_aead_xchacha20poly1305_ietf_decrypt(ciphertext, associated_data, nonce, key)
     except CryptoError as error:

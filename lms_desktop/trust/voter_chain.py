@@ -47,7 +47,8 @@ def voter_pin(voters: Iterable[tuple[int, bytes]]) -> bytes:
 
 def is_signed_by_majority(voters: VoterKeys, message: bytes, signatures: Iterable[tuple[int, bytes]]) -> bool:
     """Return whether the (machine, signature) pairs include valid ones from more than half of `voters`."""
-    by_machine, keys = dict(signatures), dict(voters)
+    by_machine = dict(signatures)
+    keys = dict(voters)
     valid = sum(
         verify_signature(keys[machine], message, by_machine[machine]) for machine in keys.keys() & by_machine
     )
@@ -69,7 +70,8 @@ def verify_voters(genesis: Genesis, epoch_id: bytes, chain: VoterChain, pin: byt
     passed_pin = voter_pin(trusted.voters) == pin
     for change in chain:
         if not passed_pin and voter_pin(change.voters) == pin:
-            trusted, passed_pin = change, True
+            trusted = change
+            passed_pin = True
         elif change.index > trusted.index and is_signed_by_majority(
             trusted.voters, change.message(genesis.cluster_id, epoch_id), change.signatures
         ):

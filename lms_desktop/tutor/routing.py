@@ -93,7 +93,8 @@ class QuestionRouter:
 
     def _weigh_evidence(self, request: AuthorisedQuestion, routed: RoutedQuestion) -> RoutedQuestion:
         """Revise the decision according to whether the materials really answer the question."""
-        result, decision = routed.classification, routed.classification.decision
+        result = routed.classification
+        decision = routed.classification.decision
         is_lookup = decision.reason in RECORD_LOOKUP_REASONS
         if request.attached_text or not (is_lookup or decision.reason in _NEEDS_EVIDENCE):
             return routed

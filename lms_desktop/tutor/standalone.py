@@ -221,7 +221,8 @@ class Trial:
         while is_indexing or self._is_model_loading:
             report = self._next_report()
             if isinstance(report, Ready):
-                self._is_model_loading, self.model = False, report.model
+                self._is_model_loading = False
+                self.model = report.model
                 self.problems += (str(report.notes),) if report.notes else ()
             elif isinstance(report, IndexProgress):
                 notes = {number: str(message) for number, message in report.notes}
@@ -262,10 +263,8 @@ class Trial:
                 DEADLINE_MS,
             )
         )
-        decision, sources = (
-            RelevanceChecked(AnswerStatus.UNFINISHED, 0, 0, "", None),
-            tuple[QuotedPassage, ...](),
-        )
+        decision = RelevanceChecked(AnswerStatus.UNFINISHED, 0, 0, "", None)
+        sources = tuple[QuotedPassage, ...]()
         end: AnswerFinished | AnswerFailed | WorkerBusy | None = None
         while end is None:
             report = self._next_report()

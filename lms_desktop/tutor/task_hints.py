@@ -173,7 +173,8 @@ def find_worked_example(hits: Sequence[Hit]) -> QuotedPassage | None:
     for hit in hits[:_SEARCH_DEPTH]:
         if hit.score < _EXAMPLE_RATIO * hits[0].score:
             continue
-        text, sentences = hit.passage.text, hit.passage.sentences
+        text = hit.passage.text
+        sentences = hit.passage.sentences
         introductions = (start for start, end in sentences if _EXAMPLE.match(text[start:end]))
         steps = [step.start() for step in _EQUATION.finditer(text)]
         if len(steps) >= _MIN_EQUATIONS:

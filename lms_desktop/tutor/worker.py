@@ -181,11 +181,14 @@ class Worker:
             (time.monotonic() - started_at for started_at in start_times if started_at is not None),
             default=0.0,
         )
-        queued, generating, speed = 0, 0, 0
+        queued = 0
+        generating = 0
+        speed = 0
         memory = self._process.memory_info().rss
         if self._generation is not None:
             memory += self._generation.subprocess_memory
-            (queued, generating), speed = self._generation.load, self._generation.tokens_per_second
+            (queued, generating) = self._generation.load
+            speed = self._generation.tokens_per_second
         unclassified, classifying = self._retrieval.load
         return Pong(
             number, queued + unclassified, generating + classifying, memory, int(longest * 1000), speed
@@ -395,8 +398,11 @@ class IndexerThread(threading.Thread):
 
     def _index_course(self, index: IndexStore, contents: IndexCourse, background: BackgroundSet) -> bool:
         """Index a course. Return False if it was preempted."""
-        course, started_at, reported_at = contents.course, time.monotonic(), 0.0
-        progress, next_snapshot_at = BuildProgress(0, 0, ()), started_at + PARTIAL_SNAPSHOT_S
+        course = contents.course
+        started_at = time.monotonic()
+        reported_at = 0.0
+        progress = BuildProgress(0, 0, ())
+        next_snapshot_at = started_at + PARTIAL_SNAPSHOT_S
         steps = index.build(course, contents.documents)
         try:
             for progress in steps:
@@ -571,7 +577,8 @@ class RetrievalThread(threading.Thread):
 
     def _ready_snapshot(self, pending: _PendingQuestion) -> IndexedCourse | None:
         """Return the snapshot to answer from, or None if the question must wait or has just been failed."""
-        course, now = self._indexer.get_snapshot(pending.request.course), time.monotonic()
+        course = self._indexer.get_snapshot(pending.request.course)
+        now = time.monotonic()
         if pending.is_cancelled:
             self._fail(pending, "cancelled", translatable("The question was cancelled."))
         elif now > pending.deadline:
@@ -737,7 +744,8 @@ def select_sources(
     if routed.rephrasings:
         return _select_new_sources(request, course, routed, will_generate=will_generate)
     decision, query, vector, _ = routed.classification
-    encoder, closed = course.classifier.encoder, {*request.closed, *request.solutions}
+    encoder = course.classifier.encoder
+    closed = {*request.closed, *request.solutions}
     excluded = {*closed, *course.tasks}  # assignments contain questions, not answers
     if decision.reason == RelevanceReason.TRACEBACK:
         hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded)
@@ -751,7 +759,8 @@ def select_sources(
                 map(quote_task, unaddressed[:RETRIEVAL_DEPTH])
             )
         if line := most_relevant_line(request.attached_text, course.index, excluded, encoder):
-            query, vector = f"{request.text} {line[0]}", line[1]
+            query = f"{request.text} {line[0]}"
+            vector = line[1]
             return decision, select_quotes(retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded))
     if decision.reason not in TASK_REASONS:
         hits = (routed.evidence or course.router.search(request, routed.classification)).hits
@@ -849,7 +858,8 @@ def build_grounding(
     sources: Sequence[QuotedPassage],
 ) -> GroundingChecker:
     """Return the checker for an answer that is generated from `sources`."""
-    index, decision = course.index, routed.classification.decision
+    index = course.index
+    decision = routed.classification.decision
     protected = {*course.tasks, *request.solutions}
     is_protected = np.array([passage.document in protected for passage in index.passages], bool)
     vectors = index.sentence_vectors[is_protected[index.sentence_rows]]

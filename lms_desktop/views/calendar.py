@@ -51,13 +51,18 @@ class CalendarButton(RowButton):
     """A due date, with a bar in its course's colour."""
 
     def __init__(self, entry: CalendarEntry, zone: str) -> None:
-        due, course, title = to_local(entry.due, zone), entry.course, entry.row.content.title
+        due = to_local(entry.due, zone)
+        course = entry.course
+        title = entry.row.content.title
         is_practice = entry.row.quiz is not None and entry.row.quiz.practice
-        status, tone = "", ""
+        status = ""
+        tone = ""
         if entry.is_done:
-            status, tone = _("Done"), "success"
+            status = _("Done")
+            tone = "success"
         elif not (course.teaches or is_practice) and has_passed(entry.due, now_ms()):
-            status, tone = _("Missing"), "danger"
+            status = _("Missing")
+            tone = "danger"
         content = vbox(
             label(title, "strong", wrap=True),
             ElidedLabel(f"{due:%H:%M}  {course.content.title}", "small"),
@@ -93,7 +98,8 @@ class CalendarPage(Page):
         self._entries: list[CalendarEntry] = []
         self._month = self._today().replace(day=1)
         self._rendered: object = None
-        self._title, self._days = label("", "title"), vbox()
+        self._title = label("", "title")
+        self._days = vbox()
         previous = icon_button(
             "chevron-left", "calendar.previous", _("Previous month"), lambda: self._step(-1)
         )
@@ -137,7 +143,8 @@ class CalendarPage(Page):
 
     def _last_day(self) -> date:
         """Return the end of the month. The current month also includes the coming week."""
-        month, today = self._month, self._today()
+        month = self._month
+        today = self._today()
         end = month.replace(day=monthrange(month.year, month.month)[1])
         return max(end, today + WEEK) if month <= today <= end else end
 
@@ -150,10 +157,12 @@ class CalendarPage(Page):
             self._render()
 
     def _render(self) -> None:
-        entries, month = self._selected_entries(), self._month
+        entries = self._selected_entries()
+        month = self._month
         is_wide = self.width() >= GRID_MIN_CHARS * self.fontMetrics().averageCharWidth()
         passed = sum(has_passed(entry.due, now_ms()) for entry in entries)
-        previous, self._rendered = self._rendered, (entries, month, is_wide, passed, self._today())
+        previous = self._rendered
+        self._rendered = (entries, month, is_wide, passed, self._today())
         if previous == self._rendered:
             return
         by_day: dict[date, list[CalendarEntry]] = defaultdict(list)
@@ -171,7 +180,8 @@ class CalendarPage(Page):
             self._days.addWidget(label(_("Nothing is due this month."), "muted", wrap=True))
 
     def _build_grid(self, by_day: dict[date, list[CalendarEntry]]) -> QWidget:
-        locale, grid = QLocale(), QGridLayout()
+        locale = QLocale()
+        grid = QGridLayout()
         grid.setContentsMargins(0, 0, 0, 0)
         grid.setSpacing(4)
         calendar = Calendar(first_day_of_week(self.context.zone).value - 1)
@@ -201,7 +211,8 @@ class CalendarPage(Page):
         return card
 
     def _open(self, entry: CalendarEntry) -> None:
-        course, row = entry.course, entry.row
+        course = entry.course
+        row = entry.row
         if course.teaches:
             self.context.navigate(Route("coursework", row.assignment, course.content.title))
         else:

@@ -137,7 +137,8 @@ class DashboardPage(Page):
         Most ledger changes do not affect this user. Unchanged data is still rendered again in each new
         minute, to update relative times.
         """
-        previous, self._last_rendered = self._last_rendered, (now_ms() // MINUTE_MS, data)
+        previous = self._last_rendered
+        self._last_rendered = (now_ms() // MINUTE_MS, data)
         return previous != self._last_rendered
 
     def fill_columns(self, main: list[QWidget], side: list[QWidget], top: Sequence[QWidget]) -> None:
@@ -164,7 +165,8 @@ class DashboardPage(Page):
 
     def build_restore_access_banner(self, pending: RewrapApproval) -> Banner:
         """Return a banner asking staff to verify a reinvited student before restoring their past work."""
-        student, title = pending.student, pending.course.content.title
+        student = pending.student
+        title = pending.course.content.title
         restore_button = button(
             _("Restore access"),
             f"dashboard.restore_access.{pending.course.course}.{student.student}",
@@ -284,7 +286,8 @@ class TeachingDashboard(DashboardPage):
         )
 
     def _build_missing_row(self, items: list[SubmissionStatusRow]) -> RowButton:
-        first, count = items[0], len(items)
+        first = items[0]
+        count = len(items)
         names = ", ".join(item.name for item in items)
         students = ngettext("{n} student", "{n} students", count).format(n=count)
         return list_row(
@@ -427,9 +430,11 @@ class StudentDashboard(DashboardPage):
             due = _("{due} (extended for you)").format(due=due)
         time_left = deadlines.format_time_left(item.due, now_ms(), self.zone)
         if item.needs_resubmission:
-            time_left, tone = _("Resubmit"), "warning"
+            time_left = _("Resubmit")
+            tone = "warning"
         elif item.availability.is_upcoming(now_ms()):
-            time_left, tone = format_availability(item.availability, now_ms(), self.zone), ""
+            time_left = format_availability(item.availability, now_ms(), self.zone)
+            tone = ""
         elif item.due == deadlines.NO_DUE_DATE:
             time_left = ""
         return list_row(
@@ -443,7 +448,8 @@ class StudentDashboard(DashboardPage):
         )
 
     def _build_material_row(self, item: MaterialRow) -> RowButton:
-        is_new, title = item.read is None, item.content.title
+        is_new = item.read is None
+        title = item.content.title
         text = _("{course_title}  ·  added {ago}") if is_new else _("{course_title}  ·  updated {ago}")
         return list_row(
             f"dashboard.material.{item.material}",

@@ -81,7 +81,8 @@ class App:
         self._pairing_link = ""
         self._pairing_error: ClientError | None = None
         self._lock = asyncio.Lock()
-        self._wake, self._attempted = asyncio.Event(), asyncio.Event()
+        self._wake = asyncio.Event()
+        self._attempted = asyncio.Event()
         self._change_timer: asyncio.TimerHandle | None = None
 
     async def run(self) -> None:
@@ -226,7 +227,10 @@ class App:
         return self._session
 
     async def _disconnect(self) -> None:
-        link, session, self._link, self._session = self._link, self._session, None, None
+        link = self._link
+        session = self._session
+        self._link = None
+        self._session = None
         if session is not None:
             session.sign_out()
             self._set_problem(_unpaired_error())

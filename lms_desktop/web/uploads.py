@@ -167,7 +167,8 @@ class UploadQueue:
         names = tuple(portable_paths([file.name.replace("/", "_") for file in files]))
         stage = UploadStage.HELD if hold else UploadStage.QUEUED
         upload = StoredUpload(assignment, title, note, names, _new_client_session(), _now_ms(), stage)
-        owner, upload_id = await self._owner(), random_bytes(8).hex()
+        owner = await self._owner()
+        upload_id = random_bytes(8).hex()
         changes: dict[str, bytes | None] = {f"{owner}upload/{upload_id}": encode(upload)}
         changes |= {f"{owner}file/{upload_id}/{index}": file.data for index, file in enumerate(files)}
         replaced = {UploadStage.HELD} if hold else set(UploadStage) - {UploadStage.DELIVERED}
@@ -183,7 +184,8 @@ class UploadQueue:
 
     async def files(self, upload_id: str) -> list[ChosenFile]:
         """Return an upload's files."""
-        owner, files = await self._owner(), []
+        owner = await self._owner()
+        files = []
         for index, name in enumerate((await self._require(upload_id)).names):
             if (data := await self._storage.read(f"{owner}file/{upload_id}/{index}")) is None:
                 raise _missing_error()
@@ -376,7 +378,8 @@ class UploadQueue:
         if item.arrival is None:
             return
         prefix = f"{await self._owner()}arrival/{upload.assignment}/"
-        key, kept = f"{prefix}{ArrivalProof.parse(item.arrival).time:016}", await self._storage.names(prefix)
+        key = f"{prefix}{ArrivalProof.parse(item.arrival).time:016}"
+        kept = await self._storage.names(prefix)
         if key not in kept and (receipt := await load_arrival_receipt(session, item=item)) is not None:
             await self._storage.write({**dict.fromkeys(kept[: 1 - MAX_ARRIVALS]), key: encode(receipt)})
 

@@ -17,9 +17,14 @@ from reportlab.graphics.shapes import (
 )
 from reportlab.lib import colors
 
-BLUE, PALE, INK = colors.HexColor("#2166ac"), colors.HexColor("#d6e6f4"), colors.HexColor("#1b2430")
-GREY, SAND, RED = colors.HexColor("#9aa5b1"), colors.HexColor("#e3c99a"), colors.HexColor("#c0503c")
-GREEN, WHITE = colors.HexColor("#4f9d69"), colors.white
+BLUE = colors.HexColor("#2166ac")
+PALE = colors.HexColor("#d6e6f4")
+INK = colors.HexColor("#1b2430")
+GREY = colors.HexColor("#9aa5b1")
+SAND = colors.HexColor("#e3c99a")
+RED = colors.HexColor("#c0503c")
+GREEN = colors.HexColor("#4f9d69")
+WHITE = colors.white
 Point = tuple[float, float]
 
 
@@ -52,8 +57,11 @@ def cells(x: float, y: float, size: float, values: Sequence[int], fills: Sequenc
 
 def binary_search(width: float) -> Drawing:
     values = [3, 5, 8, 14, 19, 23, 27, 33, 41, 48, 52, 60]
-    drawing, size = Drawing(width, 128), 26
-    low, high, y = 0, len(values) - 1, 92
+    drawing = Drawing(width, 128)
+    size = 26
+    low = 0
+    high = len(values) - 1
+    y = 92
     while True:
         middle = (low + high) // 2
         fills = [BLUE if i == middle else PALE if low <= i <= high else WHITE for i in range(len(values))]
@@ -62,12 +70,16 @@ def binary_search(width: float) -> Drawing:
         drawing.add(label(16 + 12 * size + 14, y + 9, f"{values[middle]} {sign} 52", anchor="start"))
         if values[middle] == 52:
             return drawing
-        low, y = middle + 1, y - 38
+        low = middle + 1
+        y = y - 38
 
 
 def growth(width: float) -> Drawing:
-    drawing, height = Drawing(width, 200), 155
-    left, bottom, plot_width = 40, 28, width - 130
+    drawing = Drawing(width, 200)
+    height = 155
+    left = 40
+    bottom = 28
+    plot_width = width - 130
     top = 100.0
     drawing.add(line((left, bottom), (left + plot_width, bottom), INK))
     drawing.add(line((left, bottom), (left, bottom + height), INK))
@@ -92,7 +104,8 @@ def growth(width: float) -> Drawing:
 
 
 def merge_sort(width: float) -> Drawing:
-    drawing, size = Drawing(width, 206), 20
+    drawing = Drawing(width, 206)
+    size = 20
     levels = [
         [[5, 2, 8, 1, 9, 3, 7, 4]],
         [[5, 2, 8, 1], [9, 3, 7, 4]],
@@ -102,7 +115,8 @@ def merge_sort(width: float) -> Drawing:
         [[1, 2, 3, 4, 5, 7, 8, 9]],
     ]
     for level, groups in enumerate(levels):
-        y, column_width = 182 - level * 34, (width - 60) / len(groups)
+        y = 182 - level * 34
+        column_width = (width - 60) / len(groups)
         drawing.add(
             label(2, y + 7, "halve" if level in (1, 2) else "merge" if level > 2 else "", 7.5, "start", GREY)
         )
@@ -113,8 +127,10 @@ def merge_sort(width: float) -> Drawing:
 
 
 def partition(width: float) -> Drawing:
-    drawing, size = Drawing(width, 92), 26
-    before, after = [5, 2, 8, 1, 9, 3, 7, 4], [2, 1, 3, 4, 9, 8, 7, 5]
+    drawing = Drawing(width, 92)
+    size = 26
+    before = [5, 2, 8, 1, 9, 3, 7, 4]
+    after = [2, 1, 3, 4, 9, 8, 7, 5]
     drawing.add(cells(80, 58, size, before, [WHITE] * 7 + [BLUE]))
     drawing.add(cells(80, 14, size, after, [PALE] * 3 + [BLUE] + [SAND] * 4))
     drawing.add(label(70, 66, "before", anchor="end"))
@@ -180,7 +196,8 @@ def pyramid(width: float) -> Drawing:
 
 
 def polyp(width: float) -> Drawing:
-    drawing, x = Drawing(width, 190), width * 0.4
+    drawing = Drawing(width, 190)
+    x = width * 0.4
     skeleton = [
         (x - 90, 8),
         (x - 84, 58),
@@ -216,7 +233,8 @@ def polyp(width: float) -> Drawing:
 
 
 def reef(width: float) -> Drawing:
-    drawing, column_width = Drawing(width, 112), width / 3
+    drawing = Drawing(width, 112)
+    column_width = width / 3
     stages = [("fringing reef", 46, 62), ("barrier reef", 24, 62), ("atoll", -6, 62)]
     for index, (name, top, base) in enumerate(stages):
         x = column_width * (index + 0.5)
@@ -252,7 +270,9 @@ def profile(width: float) -> Drawing:
     depths = [0, 25, 50, 100, 150, 200, 400, 800, 1500, 3000]
     temperatures = [26.4, 26.3, 24.1, 20.2, 18.6, 17.5, 13.9, 8.2, 4.4, 2.9]
     oxygen = [205, 206, 214, 208, 196, 190, 168, 142, 222, 248]
-    left, plot_width, top = 50, width - 150, 205
+    left = 50
+    plot_width = width - 150
+    top = 205
 
     def down(depth: float) -> float:
         return top - (depth / 200 * 110 if depth <= 200 else 110 + (depth - 200) / 2800 * 85)

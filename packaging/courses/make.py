@@ -38,7 +38,8 @@ from lms_desktop.resources import resource
 
 TEXTS = Path(__file__).with_name("text")
 WIDTH = A4[0] - 4.4 * cm
-INK, MUTED = colors.HexColor("#1b2430"), colors.HexColor("#5b6675")
+INK = colors.HexColor("#1b2430")
+MUTED = colors.HexColor("#5b6675")
 
 pdfmetrics.registerFont(TTFont("Sans", resource("fonts", "DejaVuSans.ttf")))
 pdfmetrics.registerFont(TTFont("Sans-Bold", resource("fonts", "DejaVuSans-Bold.ttf")))
@@ -147,7 +148,8 @@ def footer(subtitle: str) -> Callable[[Canvas, BaseDocTemplate], None]:
 def build(text: Path, target: Path) -> None:
     """Write the PDF of one text file."""
     lines = text.read_text("utf-8").splitlines()
-    title, subtitle = lines[0].removeprefix("# "), lines[1].removeprefix("@ ")
+    title = lines[0].removeprefix("# ")
+    subtitle = lines[1].removeprefix("@ ")
     document = BaseDocTemplate(
         str(target), pagesize=A4, invariant=1, title=title, subject=subtitle, author="LMS Desktop", lang="en"
     )

@@ -11,8 +11,12 @@ from lms_desktop.resources import resource
 from lms_desktop.text.subtitles import parse_cues
 
 SUBTITLES = resource("courses", "light-in-the-sea.vtt")
-WIDTH, HEIGHT, FRAMES_PER_S = 960, 540, 12
-SURFACE_Y, PIXELS_PER_M, MAX_DEPTH_M = 120, 1.6, 200
+WIDTH = 960
+HEIGHT = 540
+FRAMES_PER_S = 12
+SURFACE_Y = 120
+PIXELS_PER_M = 1.6
+MAX_DEPTH_M = 200
 RAYS = {"Red": ("#ff5c5c", 10), "Orange": ("#ffa042", 30), "Yellow": ("#ffe45c", 55)}
 RAYS |= {"Green": ("#5ce08a", 110), "Blue": ("#6cb4ff", 200)}
 """Each colour, and the approximate depth in metres that it reaches in clear water."""
@@ -20,7 +24,8 @@ RAYS |= {"Green": ("#5ce08a", 110), "Blue": ("#6cb4ff", 200)}
 
 def draw_frame(depth_m: float) -> Image.Image:
     image = Image.new("RGB", (WIDTH, HEIGHT), "#e8f3fb")
-    pen, font = ImageDraw.Draw(image), ImageFont.truetype(resource("fonts", "Inter-SemiBold.otf"), 22)
+    pen = ImageDraw.Draw(image)
+    font = ImageFont.truetype(resource("fonts", "Inter-SemiBold.otf"), 22)
     for y in range(SURFACE_Y, HEIGHT):
         light = math.exp((SURFACE_Y - y) / 190)
         pen.line((0, y, WIDTH, y), (round(16 * light), round(92 * light), round(20 + 130 * light)))
@@ -40,7 +45,8 @@ def main(folder: Path) -> None:
     for number in range(count):
         draw_frame(MAX_DEPTH_M * (1.3 * number / count) ** 2).save(folder / f"{number}.bmp")
     command = ["ffmpeg", "-y", "-v", "error", "-r", str(FRAMES_PER_S), "-i", "%d.bmp"]
-    pads, joined = "", ""
+    pads = ""
+    joined = ""
     for number, cue in enumerate(cues, start=1):
         subprocess.run(["espeak-ng", "-v", "en-gb", "-w", folder / f"{number}.wav", cue.text], check=True)
         command += ["-i", f"{number}.wav"]

@@ -69,8 +69,10 @@ class _Parser:
         names = {*variables, *FUNCTIONS, *(() if {"p", "i"} <= set(variables) else ("pi",))}
         longest_first = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
         self._tokens: deque[str] = deque(re.findall(rf"{_NUMBER.pattern}|{longest_first}|\S", text))
-        self._variables, self._decimal_comma = variables, decimal_comma
-        self._previous, self._depth = "", 0
+        self._variables = variables
+        self._decimal_comma = decimal_comma
+        self._previous = ""
+        self._depth = 0
 
     @property
     def _next(self) -> str:
@@ -83,7 +85,8 @@ class _Parser:
     def read_until(self, end: str) -> Expression:
         terms = [self._product(end)]
         while self._next in ("+", "-"):
-            sign, term = self._take(), self._product(end)
+            sign = self._take()
+            term = self._product(end)
             terms.append(Expression("negative", (term,)) if sign == "-" else term)
         if self._take() != end:
             raise _unexpected(self._previous)
@@ -97,7 +100,8 @@ class _Parser:
                     _("An operator is missing before “{text}”.").format(text=self._next),
                     hint=_("Use * to multiply and ^ for a power."),
                 )
-            operator, factor = self._take() if self._next in ("*", "/") else "*", self._signed()
+            operator = self._take() if self._next in ("*", "/") else "*"
+            factor = self._signed()
             factors.append(Expression("inverse", (factor,)) if operator == "/" else factor)
         return factors[0] if len(factors) == 1 else Expression("product", tuple(factors))
 
@@ -106,7 +110,8 @@ class _Parser:
         if self._depth > MAX_DEPTH:
             raise _too_large()
         if self._next in ("+", "-"):
-            sign, operand = self._take(), self._signed()
+            sign = self._take()
+            operand = self._signed()
             expression = Expression("negative", (operand,)) if sign == "-" else operand
         else:
             expression = self._power()

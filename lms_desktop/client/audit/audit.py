@@ -87,7 +87,8 @@ async def _iter_entries(session: Session, criteria: AuditFilter) -> AsyncIterato
         page = await fetch_page(session, criteria, before=before, limit=min(999, remaining))
         for entry in page.entries:
             yield entry
-        before, remaining = page.next_cursor, remaining - len(page.entries)
+        before = page.next_cursor
+        remaining = remaining - len(page.entries)
 
 
 async def _add_command_details(session: Session, row: AuditRow) -> AuditRow:

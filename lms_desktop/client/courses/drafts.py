@@ -416,7 +416,8 @@ async def encrypt_draft(
     """
     await session.require_supported(content)
     draft = replace(draft, content=encode_compact(content))
-    staff, key = await session.decryptor.staff_recipient(course), generate_item_key()
+    staff = await session.decryptor.staff_recipient(course)
+    key = generate_item_key()
     context = command_id.context(DraftContent.TYPE, course, 0)
     schedule = None
     if publish_at is not None:

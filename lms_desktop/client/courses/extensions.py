@@ -167,16 +167,16 @@ async def send_overrides(
     """
     queued = {student: await find_queued_override(session, assignment, student) for student in changes}
     effective = (await load_overrides(session)).effective
-    contents, writes = [], []
+    contents = []
+    writes = []
     for student, fields in changes.items():
-        number, content = (
-            None,
-            OverrideContent(student, 0, None, b"", exempt=selected_only, unselected=selected_only),
-        )
+        number = None
+        content = OverrideContent(student, 0, None, b"", exempt=selected_only, unselected=selected_only)
         if previous := queued[student]:
             number, content = previous
         elif override := effective.get((assignment, student)):
-            number, content = override.row.override, override.content
+            number = override.row.override
+            content = override.content
         (keys,) = await session.query(get_person_keys, student)
         recipient = None if keys.encryption is None else Recipient(keys.key, keys.encryption)
         contents.append(_build_successor(replace(content, **fields), number, recipient))
@@ -247,7 +247,8 @@ async def build_override(
     holder = 0 if content.exempt and content.until is None else content.student
 
     def build_command(command_id: CommandRef) -> Override:
-        context, key = command_id.context(OVERRIDE, course, assignment), generate_item_key()
+        context = command_id.context(OVERRIDE, course, assignment)
+        key = generate_item_key()
         return Override(
             assignment,
             encrypt_item(

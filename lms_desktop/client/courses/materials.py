@@ -165,7 +165,8 @@ async def publish(
     """
     writes: list[BatchWrite] = []
     command_ids: list[CommandRef] = []
-    total, done = sum(material.size for material in materials), 0
+    total = sum(material.size for material in materials)
+    done = 0
 
     def build_command(content: Material, plan_id: int, command_id: CommandRef) -> Command:
         command_ids.append(command_id)

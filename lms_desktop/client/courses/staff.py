@@ -208,10 +208,8 @@ async def save_group(
         InvalidInputError: An assistant has never signed in.
         CommandRejectedError: The command was rejected.
     """
-    recipients, parent_key = (
-        await _load_recipients(session, assistants),
-        await session.decryptor.staff_recipient(course),
-    )
+    recipients = await _load_recipients(session, assistants)
+    parent_key = await session.decryptor.staff_recipient(course)
     previous = None
     if group is not None:
         previous = await session.decryptor.course_key(course, group.generation, group.group)

@@ -44,12 +44,14 @@ async def load_starter_files(session: Session, assignment: Assignment) -> Starte
         NodeRequestError: No computer that stores a ZIP file is reachable.
         CannotDecryptError: Its stored copy is damaged.
     """
-    stored, offset = get_stored_files(session, assignment), 0
+    stored = get_stored_files(session, assignment)
+    offset = 0
     starter = StarterFiles(folders=list(stored.empty_folders))
     for entry in assignment.files.files if assignment.files else ():
         starter.files[entry.name,] = PackedFile(entry, offset, 0)
         offset += entry.size
-    count, space = MAX_UNPACKED_FILES, MAX_UPLOAD_BYTES
+    count = MAX_UNPACKED_FILES
+    space = MAX_UPLOAD_BYTES
     for archive in list(starter.files.values()):
         name = archive.entry.name
         is_zip = name.lower().endswith(".zip") and "/" not in name

@@ -70,7 +70,8 @@ async def load_submission_list(session: Session, *, assignment: int) -> Submissi
         InvalidInputError: The assignment has not been replicated to this machine.
     """
     row = await get_assignment(session, assignment)
-    all_overrides, query_args = await load_overrides(session), (assignment, session.person.number)
+    all_overrides = await load_overrides(session)
+    query_args = (assignment, session.person.number)
     effective = [
         entry.content for target, entry in all_overrides.effective.items() if target[0] == assignment
     ]

@@ -71,7 +71,8 @@ async def send_edit(
     revisions = {row.revision: row.content for row in await list_revisions(session, type(content), item_id)}
     replaces, newer = session.edits.get(base_revision, queued or (base_revision, content))
     if replaces not in uncommitted and replaces not in revisions:
-        replaces, newer = base_revision, content
+        replaces = base_revision
+        newer = content
     if previous is not None:
         newer = merge_edit(previous, content, newer)
     base = revisions.get(base_revision)

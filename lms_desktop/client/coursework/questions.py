@@ -54,7 +54,8 @@ async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -
         ids.update(zip(missing, added, strict=True))
 
     def to_entry(slot: QuizSlot) -> FixedQuestion | RandomDraw:
-        first, pool = key.items[slot.pool[0]], tuple(ids[index] for index in slot.pool)
+        first = key.items[slot.pool[0]]
+        pool = tuple(ids[index] for index in slot.pool)
         if len(pool) == 1:
             return FixedQuestion(
                 pool[0], points=None if slot.points == first.prompt().points else slot.points
@@ -70,7 +71,8 @@ async def _load_key(session: Session, quiz: Coursework) -> QuizKey:
     if quiz.quiz_draft is not None:
         if not (plan := quiz.quiz_draft.content.plan).entries:
             return QuizKey(plan.settings, (), ())
-        key, items = await build_key(bank, plan), bank.items
+        key = await build_key(bank, plan)
+        items = bank.items
         return replace(key, items=tuple(items[number] for number in key.sources))
     published = (await load_staff_paper(session, await load_quiz(session, quiz.record))).answer_key
     assert published is not None

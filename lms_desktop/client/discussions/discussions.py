@@ -484,7 +484,8 @@ def find_similar_answers(query: str, answers: Sequence[PublishedAnswer]) -> tupl
         return ()
     scored = []
     for answer in answers:
-        title, text = _stems(answer.title), _stems(answer.text)
+        title = _stems(answer.title)
+        text = _stems(answer.text)
         overlap = len(query_stems & title) + 0.5 * len(query_stems & (text - title))
         if overlap / len(query_stems) >= _MIN_OVERLAP:
             scored.append((overlap, answer))

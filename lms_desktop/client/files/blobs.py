@@ -48,7 +48,9 @@ class UploadSource:
 
         Raises `InvalidFileError` if a file is unreadable or has changed.
         """
-        buffer, done, index = bytearray(), 0, 0
+        buffer = bytearray()
+        done = 0
+        index = 0
         contents = chain.from_iterable(read_checked(entry) for entry in self._files if not entry.is_folder)
         for block in chain(contents, [self._trailer]):
             buffer += block
@@ -67,7 +69,8 @@ class UploadSource:
 
 def read_checked(checked: CheckedFile) -> Iterator[bytes]:
     """Yield a file's contents, verifying its recorded size and hash."""
-    digest, remaining = hashlib.sha256(), checked.file.size
+    digest = hashlib.sha256()
+    remaining = checked.file.size
     try:
         with checked.path.open("rb") as file:
             while block := file.read(min(PLAIN_CHUNK_BYTES, remaining + 1)):
@@ -149,9 +152,11 @@ async def copy_blob(link: Link, source_hash: bytes, transform: ChunkTransform, c
         NodeRequestError: The original is unavailable, or the copy cannot be stored.
     """
     source_hashes = (await get_manifest(link, source_hash)).hashes
-    hashes, total = [], 0
+    hashes = []
+    total = 0
     for index, digest in enumerate(source_hashes):
-        chunk, last = await _get_chunk(link, digest), index == len(source_hashes) - 1
+        chunk = await _get_chunk(link, digest)
+        last = index == len(source_hashes) - 1
         data = await _transform_chunk(transform, index, chunk, last=last)
         hashes.append(chunk_hash(data))
         total += len(data)
@@ -297,7 +302,8 @@ class StoredFiles:
             hashes = await self.chunk_hashes()
             if not 0 <= index < len(hashes):
                 raise hash_mismatch_error()
-            chunk, last = await _get_chunk(self._link, hashes[index]), index == len(hashes) - 1
+            chunk = await _get_chunk(self._link, hashes[index])
+            last = index == len(hashes) - 1
             if self._key is None:
                 self._cached_chunk = index, chunk
                 return chunk

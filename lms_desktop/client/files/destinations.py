@@ -115,14 +115,16 @@ class ExistingFiles:
 
     def _within_known_folder(self, path: str) -> str | None:
         """Return the name for a path on disk that runs through a folder of the submission."""
-        best, best_depth = None, 0
+        best = None
+        best_depth = 0
         for suffix in reversed(_suffixes(path)):
             parts = suffix.split("/")
             for depth in range(len(parts), best_depth, -1):
                 key = fold_name("/".join(parts[:depth]))
                 known = self._folders.get(key) or (self._files.get(key) if depth > 1 else None)
                 if known is not None:
-                    best, best_depth = "/".join([known, *parts[depth:]]), depth
+                    best = "/".join([known, *parts[depth:]])
+                    best_depth = depth
                     break
         return best
 

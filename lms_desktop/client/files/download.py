@@ -48,7 +48,8 @@ async def copy_for_upload(
     Raises the same errors as `save_file`.
     """
     copies = []
-    done, total = 0, sum(file.size for file in files)
+    done = 0
+    total = sum(file.size for file in files)
     for file, relative_path in zip(files, await asyncio.to_thread(safe_relative_paths, files), strict=True):
         await save_file(stored, file, folder, relative_path)
         warning = _("The file is damaged. Save or copy it again.") if file.damaged else ""
@@ -100,7 +101,8 @@ def _make_executable(path: Path) -> None:
 
 def create_unique_folder(folder: Path) -> Path:
     """Create a folder, adding a number to its name if it exists. Raises FileWriteError."""
-    candidate, number = folder, 1
+    candidate = folder
+    number = 1
     while True:
         try:
             candidate.mkdir()

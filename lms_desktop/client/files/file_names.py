@@ -55,7 +55,9 @@ def portable_paths(names: Sequence[str], max_bytes: int = MAX_PATH_BYTES) -> lis
     taken = {fold_name("/".join(parts[:depth])) for parts in paths for depth in range(1, len(parts))}
     results = []
     for *folders, last in paths:
-        name, path, number = PurePosixPath(last), "/".join((*folders, last)), 1
+        name = PurePosixPath(last)
+        path = "/".join((*folders, last))
+        number = 1
         while fold_name(path) in taken:
             number += 1
             path = "/".join((*folders, portable_name(name.stem, suffix=f" ({number}){name.suffix}")))

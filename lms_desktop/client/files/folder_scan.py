@@ -105,7 +105,8 @@ class _Walker:
         if reason is not None and (skipped or self._policy.is_required is None):
             result.excluded.append(Excluded(name, path, reason))
             return
-        files, excluded = len(result.files), len(result.excluded)
+        files = len(result.files)
+        excluded = len(result.excluded)
         try:
             self._visit_children(result, path, name, reason, ignores)
         except OSError as error:

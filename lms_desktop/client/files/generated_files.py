@@ -138,7 +138,8 @@ def classify_paths(paths: Iterable[str]) -> dict[str, GeneratedKind]:
 
 def display_order_key(path: str) -> tuple[int, ...]:
     """Sort key for what to show first: a PDF at the top of a project, then source code, entry point first."""
-    name, depth = path.rpartition("/")[2].lower(), path.count("/")
+    name = path.rpartition("/")[2].lower()
+    depth = path.count("/")
     if name.endswith(".pdf"):
         return (0 if depth <= 1 else 2, depth)
     if _SOURCE.match(name):

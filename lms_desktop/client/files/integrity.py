@@ -59,7 +59,8 @@ def _jpeg_is_complete(data: bytes) -> bool:
 
 def _mp4_is_complete(data: bytes) -> bool:
     """No top-level box (ISO 14496-12) runs past the end, and the index is there."""
-    offset, indexed = 0, False
+    offset = 0
+    indexed = False
     while (kind := data[offset + 4 : offset + 8]).isalnum():
         indexed |= kind in (b"moov", b"meta")
         size = int.from_bytes(data[offset : offset + 4])

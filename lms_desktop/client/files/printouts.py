@@ -269,7 +269,8 @@ class _PdfBuilder:
         from reportlab.lib.styles import ParagraphStyle
 
         regular, bold = _register_fonts()
-        ink, muted = colors.HexColor("#1c2430"), colors.HexColor("#5a6675")
+        ink = colors.HexColor("#1c2430")
+        muted = colors.HexColor("#5a6675")
         body = ParagraphStyle(
             "body", fontName=regular, fontSize=10.5, leading=15, textColor=ink, spaceAfter=8
         )

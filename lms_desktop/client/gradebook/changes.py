@@ -86,7 +86,8 @@ def compare(before: Gradebook, after: Gradebook) -> list[GradeChange]:
     """
     changes = []
     for old, new in zip(before.lines, after.lines, strict=True):
-        was, now = _grade_texts(before, old), _grade_texts(after, new)
+        was = _grade_texts(before, old)
+        now = _grade_texts(after, new)
         totals = _total_text(before, old), _total_text(after, new)
         grades = [
             (item.title, was.get(item.id, NO_GRADE), now[item.id])
@@ -208,7 +209,8 @@ def add_assignment(content: Assignment, rule: GradeItemRule, selection: Collecti
 
     Former students do not owe it. `selection` applies if it is for selected students.
     """
-    owed, waived = GradebookCell(), GradebookCell(absences=((0, NO_DUE_DATE),))
+    owed = GradebookCell()
+    waived = GradebookCell(absences=((0, NO_DUE_DATE),))
 
     def owes(line: GradebookLine) -> bool:
         return not line.former and (not content.selected_only or line.student in selection)

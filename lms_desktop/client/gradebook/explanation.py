@@ -50,7 +50,8 @@ def format_total(scheme: GradingScheme, percent: int | None) -> str:
 
 def format_holiday(holiday: Holiday) -> str:
     """Format a holiday as one ISO 8601 date, or as its first and last."""
-    first, last = date.fromordinal(holiday.first), date.fromordinal(holiday.last)
+    first = date.fromordinal(holiday.first)
+    last = date.fromordinal(holiday.last)
     return f"{first}" if first == last else f"{first} – {last}"
 
 
@@ -97,13 +98,16 @@ def _note(cell: GradebookCell, part: Contribution) -> str:
 
 def explain_total(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]:
     """Return the steps of a fully loaded line's calculation as (label, value)."""
-    total, scheme = line.total, book.scheme
+    total = line.total
+    scheme = book.scheme
     assert total is not None
     if line.unreadable:
         return [(_("Total"), _("Some grades cannot be opened. Ask an instructor to restore access."))]
-    steps, terms = [], []
+    steps = []
+    terms = []
     for category, result in zip(scheme.categories, total.categories, strict=True):
-        name, value = category_name(category), _ratio(result.earned, result.possible)
+        name = category_name(category)
+        value = _ratio(result.earned, result.possible)
         if scheme.weighted:
             name = _("{category} (weight {weight})").format(
                 category=name, weight=format_percent(category.weight)

@@ -138,7 +138,8 @@ def _encode_xlsx(rows: Iterator[SheetRow]) -> bytes:
 
     workbook = Workbook()
     sheet = workbook.worksheets[0]
-    sheet.title, sheet.freeze_panes = "Gradebook", "C2"
+    sheet.title = "Gradebook"
+    sheet.freeze_panes = "C2"
     for number, row in enumerate(rows, 1):
         for column, value in enumerate(row, 1):
             if isinstance(value, Decimal):
@@ -146,7 +147,8 @@ def _encode_xlsx(rows: Iterator[SheetRow]) -> bytes:
             elif value:  # as text, so that a name such as "=A1" is not a formula
                 sheet.cell(number, column, ILLEGAL_CHARACTERS_RE.sub("", value)).data_type = "s"
     for heading in sheet[1]:
-        heading.font, heading.alignment = Font(bold=True), Alignment(wrap_text=True)
+        heading.font = Font(bold=True)
+        heading.alignment = Alignment(wrap_text=True)
         sheet.column_dimensions[heading.column_letter].width = 20
     output = io.BytesIO()
     workbook.save(output)

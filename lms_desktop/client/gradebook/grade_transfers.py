@@ -180,7 +180,8 @@ def plan_transfer(transfer: GradeTransfer, mapping: ItemMapping) -> dict[Offered
     Raises:
         InvalidInputError: A column is used twice, or cannot hold its grade.
     """
-    (line,), edits = transfer.book.lines, {}
+    (line,) = transfer.book.lines
+    edits = {}
     unused = {item.id: (item, cell) for item, cell in zip(transfer.book.items, line.cells, strict=False)}
     for grade in (grade for grade in transfer.grades if grade.item in mapping):
         if mapping[grade.item] not in unused:
@@ -218,7 +219,8 @@ def transfer_edits(transfer: GradeTransfer, mapping: ItemMapping) -> list[change
     """Describe `accept_offer` for `changes.preview_changes`. Raises like `plan_transfer`."""
     edits = []
     for edit in plan_transfer(transfer, mapping).values():
-        item, mark = edit.item, edit.mark
+        item = edit.item
+        mark = edit.mark
         edits.append(changes.set_exempt(item.id, [edit.student], mark.exempt))
         if mark.points is not None:
             edits.append(changes.set_scores(item.id, {edit.student: Score(mark.points, item.scale)}))
@@ -239,7 +241,8 @@ async def accept_offer(
     Raises:
         InvalidInputError: The mapping is invalid, there is no quorum, or the offer or a grade has changed.
     """
-    row, edits = transfer.row, plan_transfer(transfer, mapping)
+    row = transfer.row
+    edits = plan_transfer(transfer, mapping)
     await _require_open(session, row)
     current = await load_gradebook(session, course=row.course, student=row.student)
     is_current = (current.columns, current.lines) == (transfer.book.columns, transfer.book.lines)
@@ -298,7 +301,8 @@ async def _release_grade(session: Session, assignment: int, edit: CellEdit, note
         feedback=feedback,
         returned=old.returned,
     )
-    expected, row = sent.record_id if sent else row.grade, await load()
+    expected = sent.record_id if sent else row.grade
+    row = await load()
     if expected is None or row.grade != expected:
         raise _interrupted()
     if row.has_draft_grade:

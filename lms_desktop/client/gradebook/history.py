@@ -89,7 +89,8 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
     events += await _column_events(session, course) + await _manual_grade_events(
         session, course, student, transferred
     )
-    overrides, archivals = await load_overrides(session), await session.query(list_archivals, course)
+    overrides = await load_overrides(session)
+    archivals = await session.query(list_archivals, course)
     for row in (item.assignment for item in book.items if item.assignment):
         number = row.assignment
         submissions = await session.query(list_assignment_submissions, number, (), (student,))
@@ -155,7 +156,8 @@ async def _column_events(session: Session, course: int) -> list[_Event]:
     events = []
     previous: dict[int, ManualColumn] = {}
     for record in await load_records(session, ManualColumn, course=course, history=True):
-        slot, new = record.row.slot, record.content
+        slot = record.row.slot
+        new = record.content
         if old := previous.get(slot):
             reason = _("Column deleted") if new.deleted else _maximum_reason(old, new) or _("Unarchived")
             undo = changes.set_maximum(slot, old.points, old.scale), changes.set_archived(slot, old.deleted)
@@ -184,7 +186,8 @@ async def _manual_grade_events(
 def _revision_events(row: AssignmentRow, revisions: Sequence[RevisionRow[Assignment]]) -> list[_Event]:
     events = [_Event(row.published, _("Published"), [changes.set_archived(row.assignment, True)])]
     for earlier, later in pairwise(reversed(revisions)):
-        old, new = earlier.content, later.content
+        old = earlier.content
+        new = later.content
         reason = _join(
             _maximum_reason(old, new),
             _("Due date changed") if old.due != new.due else "",
@@ -225,7 +228,8 @@ async def _grade_events(
     else:
         grades = await session.decryptor.decrypt_all_as_staff(rows, GradeContent)
     times = {row.submission: row.penalty_time for row in submissions}
-    events, mark = [], GradeMark()
+    events = []
+    mark = GradeMark()
     for number, (row, grade) in enumerate(zip(rows, grades, strict=True)):
         if row.grade in transferred:
             reason = _("Transferred from another course by {name}")
@@ -266,11 +270,13 @@ def _override_events(
     if not overrides:
         return
     earlier = (past for past in revisions if past.timestamp < overrides[0].row.timestamp)
-    until, exempt = None, next(earlier, revisions[-1]).content.selected_only
+    until = None
+    exempt = next(earlier, revisions[-1]).content.selected_only
     unselected = exempt
     for count, override in enumerate(overrides, 1):
         item, student = override.target
-        time, new = override.row.timestamp, resolve_effective(overrides[:count])[item, student].content
+        time = override.row.timestamp
+        new = resolve_effective(overrides[:count])[item, student].content
         if new.until != until:
             reason = _join(
                 _("Extension granted") if new.until else _("Extension removed"), new.extension_reason
@@ -285,7 +291,9 @@ def _override_events(
             yield _Event(time, reason, [changes.set_exempt(item, [student], exempt)])
         if new.until:
             yield _due_event(new.until)
-        until, exempt, unselected = new.until, new.exempt, new.unselected
+        until = new.until
+        exempt = new.exempt
+        unselected = new.unselected
 
 
 def _due_event(due: int) -> _Event:

@@ -194,7 +194,8 @@ class GradebookLoader:
         Args:
             columns: Load only this many leading columns, and skip totals and the check for missing files.
         """
-        items, students = self.book.columns[:columns], tuple(line.student for line in lines)
+        items = self.book.columns[:columns]
+        students = tuple(line.student for line in lines)
         cells = await self._load_assignment_cells(
             students, items, check_files=columns is None and not self._complete
         )
@@ -259,7 +260,8 @@ class GradebookLoader:
                 return status.has_draft_grade
             if grades[status.grade].submission != grades[status.released].submission:
                 return True
-            latest, released = marks[status.grade], marks[status.released]
+            latest = marks[status.grade]
+            released = marks[status.released]
             return latest.rescored != latest.stored.score or latest.content_hash != released.content_hash
 
         return {
@@ -326,7 +328,8 @@ class GradebookLoader:
         rows = await self._session.query(list_manual_grades, self.book.course.course, students)
         latest = {(row.student, row.slot): row for row in rows if row.is_released or not self._as_student}
         released = {(row.student, row.slot): row for row in rows if row.is_released}
-        needed, marks = (*latest.values(), *released.values()), {}
+        needed = (*latest.values(), *released.values())
+        marks = {}
         for kind in (ManualGrade, FinalOverride):
             marks.update(
                 await self._decrypt({row.item: row for row in needed if row.type == kind.TYPE}, kind, {})
@@ -347,7 +350,8 @@ class GradebookLoader:
     ) -> dict[int, _Marks]:
         keys = {number: (number, row.commitment, scoring.get(number)) for number, row in rows.items()}
         new = {key: rows[number] for number, key in keys.items() if key not in self._marks}
-        decryptor, encrypted = self._session.decryptor, list(new.values())
+        decryptor = self._session.decryptor
+        encrypted = list(new.values())
         results: list[C | CannotDecryptError] = []
         if new and self._as_student:
             results = await asyncio.to_thread(decryptor.decrypt_all_as_student, encrypted, kind)

@@ -80,7 +80,8 @@ def merge_reports(paths: Iterable[Path]) -> bytes:
     """Join saved reports into one unsigned PDF for a single print job. Blocks."""
     from pypdf import PdfWriter  # slow to import
 
-    writer, output = PdfWriter(), io.BytesIO()
+    writer = PdfWriter()
+    output = io.BytesIO()
     for path in paths:
         writer.append(path)
     writer.write(output)

@@ -60,7 +60,8 @@ async def _load_edits(session: Session, lost: Sequence[LostChange]) -> list[chan
 
 
 def _edits(change: LostChange, times: Mapping[int, int], *, is_released: bool) -> Iterator[changes.Edit]:
-    command, content = change.command, change.plaintext
+    command = change.command
+    content = change.plaintext
     match command:
         case AssignmentEdit():
             yield changes.set_assignment(command.assignment, command.content)

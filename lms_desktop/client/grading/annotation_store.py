@@ -67,7 +67,8 @@ class AnnotationStore:
         self._to_compact: set[int] = set()  # students
         self._released: set[int | None] = set()  # submissions
         self._releasing: set[int] = set()  # record versions
-        self._read_lock, self._send_lock = asyncio.Lock(), asyncio.Lock()
+        self._read_lock = asyncio.Lock()
+        self._send_lock = asyncio.Lock()
 
     def annotations(self, student: int) -> list[Annotation]:
         """Return the annotations on all of a student's versions as of `load`, with later local edits."""
@@ -172,7 +173,8 @@ class AnnotationStore:
 
     def _compacted(self, student: int) -> list[_SentBatch]:
         """Return the batches that still hold removed copies, without those copies."""
-        batches, compacted = self._batches[student].values(), []
+        batches = self._batches[student].values()
+        compacted = []
         removed = {copy for batch in batches for copy in batch.content.removed}
         for batch in batches:
             kept = tuple(mark for mark in batch.content.annotations if (batch.slot, mark.id) not in removed)
@@ -194,7 +196,8 @@ class AnnotationStore:
         await self.load(student)
         for edits in self._edits_by_submission(student).values():
             for part in _split(edits):
-                slot, batch = new_annotation_id(), _to_batch(part)
+                slot = new_annotation_id()
+                batch = _to_batch(part)
                 if batch.annotations or batch.removed:
                     self._sending = slot
                     await self._write(student, slot, batch, None)
@@ -252,7 +255,8 @@ def _split(edits: Iterable[AnnotationEdit]) -> Iterator[list[AnnotationEdit]]:
         size = len(encode(edit))
         if group and total + size > MAX_BATCH_BYTES:
             yield group
-            group, total = [], 0
+            group = []
+            total = 0
         group.append(edit)
         total += size
     yield group

@@ -117,7 +117,8 @@ async def download_submissions(
     target = await asyncio.to_thread(_assignment_folder, folder, grading_list)
     jobs, failed = await _plan_downloads(session, grading_list, target)
     written = skipped = modified = 0
-    done, total = len(failed), len(jobs) + len(failed)
+    done = len(failed)
+    total = len(jobs) + len(failed)
 
     async def download(job: _DownloadJob) -> None:
         nonlocal written, skipped, modified, done
@@ -160,10 +161,8 @@ def student_folder_name(student: GradingRow, version: SubmissionRow, *, shares_u
 
 def _assignment_folder(folder: Path, grading_list: GradingList) -> Path:
     """Return the folder of an earlier download of this assignment, or create one."""
-    name, assignment = (
-        f"{grading_list.course.content.title} - {grading_list.row.content.title}",
-        grading_list.row.assignment,
-    )
+    name = f"{grading_list.course.content.title} - {grading_list.row.content.title}"
+    assignment = grading_list.row.assignment
     for number in range(1, _MAX_NAME_ATTEMPTS):
         suffix = "" if number == 1 else f" ({number})"
         path = folder / portable_name(name, suffix=suffix, fallback=_("Assignment"))

@@ -75,7 +75,8 @@ async def export_grades(session: Session, *, assignment: int, path: Path) -> Pat
 
 
 def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tuple[Cell, ...]:
-    value, version = student.latest_grade or GradeContent(), student.counted_version
+    value = student.latest_grade or GradeContent()
+    version = student.counted_version
     state = "none" if student.released is None else "released"
     status = "missing"
     if student.exempt:
@@ -206,7 +207,9 @@ async def import_grades(
     async def write(line: ImportLine) -> None:
         nonlocal done
         assert line.student is not None
-        points, feedback, returned = line.after.points, line.after.feedback, line.after.returned
+        points = line.after.points
+        feedback = line.after.feedback
+        returned = line.after.returned
         try:
             sent = await save_grade_draft(
                 session,
@@ -291,7 +294,8 @@ def _for_listed_version(student: GradingRow, line: dict[str, str]) -> tuple[Grad
 
 def _apply_row(line: dict[str, str], before: GradeContent, maximum: int) -> GradeContent:
     """Apply a row to a grade; blank cells change nothing. Raises InvalidInputError for invalid points."""
-    points_cell, feedback = line.get("points", ""), line.get("feedback", "")
+    points_cell = line.get("points", "")
+    feedback = line.get("feedback", "")
     points = before.points
     if points_cell and points_cell.upper() not in (EXEMPT_MARKER, UNREADABLE_MARKER):
         points = parse_points(points_cell, maximum=maximum)

@@ -130,10 +130,8 @@ async def _compare(
         return GradeConflict(current.grade, current.author_name, theirs, mine, current.submission, submission)
     if base is not None and manual_part(mine) in (base, manual_part(theirs)):
         return None  # only scores differ, and every grading list merges those
-    maximum, is_trivial = (
-        (await get_assignment(session, current.assignment)).content.points,
-        manual_part(theirs) == base and submission == current.submission,
-    )
+    maximum = (await get_assignment(session, current.assignment)).content.points
+    is_trivial = manual_part(theirs) == base and submission == current.submission
     theirs = rescore_grade(theirs, maximum, assessment.rubric, mine.scores)
     mine = rescore_grade(mine, maximum, assessment.rubric, theirs.scores)
     return GradeConflict(
@@ -156,7 +154,8 @@ async def _superseded_autosave(
     if current.author == session.person.number:
         return None  # The user's own latest edit is the committed one.
     key = {"assignment": current.assignment, "student": current.student}
-    draft, uncommitted = await load_grade_form(session, **key), await session.uncommitted_ids()
+    draft = await load_grade_form(session, **key)
+    uncommitted = await session.uncommitted_ids()
     if (
         draft is None
         or await load_grade_form_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted)

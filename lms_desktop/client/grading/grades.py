@@ -643,7 +643,8 @@ async def update_grade_drafts(
             session, assignment=assignment, previous=grading_list, students=students, former=students
         )
         staff = await session.decryptor.staff_recipients(grading_list.row.course, list(students))
-        changed, writes = [(row, content) for row in grading_list.rows if (content := update(row))], []
+        changed = [(row, content) for row in grading_list.rows if (content := update(row))]
+        writes = []
         for row, content in changed:
             _check_grade(grading_list.row, row, content)
             last_sent = session.last_writes.get((GRADE, assignment, row.student))
@@ -812,7 +813,8 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
     arrived = await _find_arrivals(session, preview.assignment, students)
     wrapped_keys = []
     for student in students:
-        grade, member = grades.get(student.grade or 0), members.get(student.student)
+        grade = grades.get(student.grade or 0)
+        member = members.get(student.student)
         if grade is None or member is None or member.encryption is None or student.student in arrived:
             raise CommandRejectedError(
                 Outcome.NOT_CURRENT, Outcome.NOT_CURRENT.message, location=student.name

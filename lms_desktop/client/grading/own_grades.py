@@ -45,7 +45,8 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
     statuses = await session.query(list_student_statuses, viewer, await load_accommodations(session))
     entries = []
     for status in await excuse_granted_time(session, statuses):
-        content, penalty = GradeContent(), 0
+        content = GradeContent()
+        penalty = 0
         if row := rows.get(status.released or 0):
             content = await load_own_grade(session, row, status)
             penalty = await load_late_penalty(session, row, status)

@@ -202,10 +202,12 @@ class QuizResults:
         return [row for row in self.grading_list.rows if row.versions and not row.is_inactive]
 
     def _compute(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
-        given, scored = {response.item: response for response in version.save.answers.responses}, []
+        given = {response.item: response for response in version.save.answers.responses}
+        scored = []
         for prompt in history.prompts(self.paper):
             response = given.get(prompt.item, Response(prompt.item))
-            item, mark = self.key.items[prompt.item], self.mark(version, response)
+            item = self.key.items[prompt.item]
+            mark = self.mark(version, response)
             known = self._scored.get((response, prompt.points, mark))  # Many students give the same answer.
             if known is None:
                 known = score_response(
@@ -332,8 +334,10 @@ class QuizScorer:
         former: tuple[int, ...] = (),
         students: Collection[int] | None = None,
     ) -> None:
-        self._session, self._assignment = session, assignment
-        self._former, self._students = former, students
+        self._session = session
+        self._assignment = assignment
+        self._former = former
+        self._students = students
         self._results: QuizResults | None = None
         self._key_versions: list[int] = []
         self._checked_students: set[int] = set()
@@ -349,7 +353,8 @@ class QuizScorer:
             reread: Also look for autosaves that have turned up since their attempt was read.
         """
         async with self._load_lock:
-            session, last = self._session, self._results
+            session = self._session
+            last = self._results
             quiz = await load_quiz(session, self._assignment)
             keys = await load_records(
                 session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
@@ -518,7 +523,8 @@ class QuizScorer:
             False if it stopped for lack of a quorum. Call it again later.
         """
         async with self._score_lock:
-            session, results = self._session, await self.load(reread=reread)
+            session = self._session
+            results = await self.load(reread=reread)
             quiz = results.quiz
             rows = [row for row in results.grading_list.rows if row.versions]
             is_archived = results.grading_list.row.archived or results.grading_list.course.archived
@@ -552,7 +558,8 @@ class QuizScorer:
         self, results: QuizResults, scores: Mapping[int, _NewScore], digests: Mapping[int, bytes]
     ) -> bool:
         """Save a new draft even if the total is the same, so that a changed review can be released."""
-        session, quiz = self._session, results.quiz
+        session = self._session
+        quiz = results.quiz
         await session.require_supported([score.results for score in scores.values()])
         reviews = {
             student: await review_record(session, score.review, score.digest)

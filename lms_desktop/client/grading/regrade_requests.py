@@ -85,7 +85,8 @@ async def request_regrade(
         CommandRejectedError: Requests are not allowed, or the deadline has passed.
     """
     subject = (None, "") if criterion is None else (criterion.id, criterion.title)
-    request, student = RegradeRequest(subject[0], subject[1], clean_message(text)), session.person.number
+    request = RegradeRequest(subject[0], subject[1], clean_message(text))
+    student = session.person.number
     regrades = await load_regrades(session, course=course, assignment=assignment)
     if any(
         thread.request.content.criterion == request.criterion for thread in regrades.open_threads(student)
@@ -104,7 +105,8 @@ async def reply_to_request(session: Session, thread: RegradeThread, text: str) -
     Raises:
         InvalidInputError: The text is empty or too long.
     """
-    row, reply = thread.request.row, RegradeReply(clean_message(text))
+    row = thread.request.row
+    reply = RegradeReply(clean_message(text))
     return await save_record(
         session, reply, course=row.course, assignment=row.assignment, student=row.student, slot=row.slot
     )

@@ -28,7 +28,8 @@ async def return_for_resubmission(
         InvalidInputError: The student could not resubmit by then, the grade cannot be released, or there is
             no quorum.
     """
-    now, assignment = await session.now_ms(), row.assignment
+    now = await session.now_ms()
+    assignment = row.assignment
     if has_passed(due_ms, max(now, row.due)):
         raise InvalidInputError(_("Choose a future date that is not before the student's current due date."))
     until_ms = due_ms if due_ms > row.due else None

@@ -120,7 +120,8 @@ def _parse_criterion(typed: CriterionText, title: str) -> Criterion:
 
 
 def _parse_item(typed: RubricItemText, kind: CriterionKind) -> RubricItem:
-    text, points = " ".join(typed.text.split()), parse_points_adjustment(typed.points)
+    text = " ".join(typed.text.split())
+    points = parse_points_adjustment(typed.points)
     if not text or points is None:
         raise InvalidInputError(_("Give each item a description and points."))
     if kind is CriterionKind.LEVELS and points < 0:

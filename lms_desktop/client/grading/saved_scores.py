@@ -30,7 +30,8 @@ class SavedScore:
 
     def restore(self, scored: ScoredResponse) -> ScoredResponse:
         """Return a response with its saved points, if it has any."""
-        saved, review = self.reviews.get(scored.response), scored.result.review
+        saved = self.reviews.get(scored.response)
+        review = scored.result.review
         if saved is None or saved.points == review.points:
             return scored
         result = replace(scored.result, review=replace(saved, solution=review.solution))

@@ -45,7 +45,10 @@ MIN_RECONNECT_S: Final = 0.25
 MAX_RECONNECT_S: Final = 20.0
 SLOWEST_BYTES_PER_S: Final = 8_000
 """A call's timeout is extended by the time that sending it takes at this rate."""
-_HANDSHAKE_ID, _SUBSCRIBE_ID, _PERMITS_ID, _FIRST_CALL_ID = 1, 2, 3, 4
+_HANDSHAKE_ID = 1
+_SUBSCRIBE_ID = 2
+_PERMITS_ID = 3
+_FIRST_CALL_ID = 4
 
 log = logging.getLogger(__name__)
 
@@ -155,7 +158,8 @@ class GatewayClient(Link):
         self._grant: GrantRow | None = None
         self._permits = PresentPermits(())
         self._ahead_ms = 0
-        self._control, self._files = _Channel(), _Channel()
+        self._control = _Channel()
+        self._files = _Channel()
         self._chunk_lock = asyncio.Lock()  # so that a chunk's timeout excludes the wait for earlier ones
         self._call_ids = count(_FIRST_CALL_ID)
         self._attempted = asyncio.Event()
@@ -186,7 +190,8 @@ class GatewayClient(Link):
 
     async def close(self) -> None:
         """Disconnect, and fail in-flight requests with `NodeUnreachableError`. Idempotent."""
-        tasks, self._tasks = self._tasks, []
+        tasks = self._tasks
+        self._tasks = []
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
@@ -285,7 +290,8 @@ class GatewayClient(Link):
                 channel.socket = None
 
     def _announce_connection(self) -> None:
-        is_reconnection, self.problem = self.problem is not None, None
+        is_reconnection = self.problem is not None
+        self.problem = None
         self._attempted.set()
         self._files.wake.set()
         self._emit(ConnectionChanged(connected=True))

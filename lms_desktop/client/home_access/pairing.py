@@ -39,7 +39,8 @@ async def offer_pairing(session: Session, *, label: str, lifetime_s: int = PAIRI
         InvalidInputError: The label is invalid, or the user may not add a device.
         NodeRequestError: The gateway's node did not respond.
     """
-    device, code = DeviceKey.generate(), PairingCode.generate(session.cluster_id)
+    device = DeviceKey.generate()
+    code = PairingCode.generate(session.cluster_id)
     grant = await build_grant(session, device, DeviceKind.BROWSER, label)
     (settings,) = await session.query(get_access_settings)
     envelope = session.sign(session.keys, session.new_command_id(), grant)

@@ -95,7 +95,10 @@ def _without_selection(item: CourseItem) -> CourseItem:
 
 class _Exporter:
     def __init__(self, session: Session, plan: Plan, archive: zipfile.ZipFile, disk: Executor) -> None:
-        self._session, self._plan, self._course, self._archive = session, plan, plan.course.course, archive
+        self._session = session
+        self._plan = plan
+        self._course = plan.course.course
+        self._archive = archive
         self._disk = disk
         self._bank = ItemBank(session, self._course)
         self._published: dict[int, Content] = {}  # by record
@@ -139,7 +142,9 @@ class _Exporter:
         return TransferReport((*skipped, *writer.report), tuple(self._notes))
 
     async def _load(self) -> None:
-        session, course, user = self._session, self._course, self._session.person.number
+        session = self._session
+        course = self._course
+        user = self._session.person.number
         await self._bank.load()
         self._stable_ids = await load_stable_ids(session, self._plan)
         assignments = await session.query(list_assignments, course)
@@ -166,7 +171,8 @@ class _Exporter:
                 self._notes.append(_("Not exported: {name}.").format(name=_(kind.POLICY.label)))
 
     async def _announcements(self) -> list[CourseItem]:
-        session, course = self._session, self._course
+        session = self._session
+        course = self._course
         rows = await session.query(list_announcements, session.person.number, course)
         contents: dict[int, Content] = {
             row.announcement: row.content for row in reversed(rows) if not row.withdrawn

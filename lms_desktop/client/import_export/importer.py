@@ -87,7 +87,9 @@ class CourseImport:
     """One export and the course that it goes into."""
 
     def __init__(self, session: Session, course: int, source: CheckedCourse) -> None:
-        self._session, self._course, self._files = session, course, source.files
+        self._session = session
+        self._course = course
+        self._files = source.files
         self._model = _fit_questions(source.model, session.rules_version)
         self._bank = ItemBank(session, course)
         self._present: set[int] = set()  # plan IDs
@@ -153,7 +155,8 @@ class CourseImport:
         await self._find_existing()
         items = [item for item in self._model.items if not item.is_skipped]
         await self._reserve([item.plan_id for item in items if item.kind is not Kind.ANNOUNCEMENT])
-        rows, notes = [], []
+        rows = []
+        notes = []
         try:
             await self._add_questions()
         except InvalidInputError as error:
@@ -178,7 +181,8 @@ class CourseImport:
         return await load_stable_ids(self._session, await load_plan(self._session, self._course))
 
     async def _find_existing(self) -> None:
-        session, course = self._session, self._course
+        session = self._session
+        course = self._course
         for batch in await decrypt_records(session, await self._records(BankBatch), BankBatch):
             if self._model.questions and isinstance(batch, CannotDecryptError):
                 raise batch  # as after a passphrase reset: its questions would be added twice
@@ -201,7 +205,8 @@ class CourseImport:
 
     async def _protect_answers(self) -> None:
         """Make drafts of practice quizzes that could show the questions of the course's other quizzes."""
-        bank, secret = self._bank.items, set[int]()
+        bank = self._bank.items
+        secret = set[int]()
         for record in await load_records(self._session, QuizDraft, course=self._course):
             if not (record.content.plan.settings.practice and record.content.published_as):
                 secret |= _pool(record.content.plan, bank)
@@ -320,7 +325,9 @@ class CourseImport:
             await asyncio.shield(publish_quiz_draft(self._bank, slot, quiz))
 
     async def _add_grading(self) -> None:
-        session, course, ids = self._session, self._course, await self._stable_ids()
+        session = self._session
+        course = self._course
+        ids = await self._stable_ids()
         for item in self._model.items:
             if item.rubric and item.assignment and (key := ids.get(item.plan_id)):
                 address = (session.person.number, course, key)
@@ -338,11 +345,9 @@ class CourseImport:
 
     async def _merged_scheme(self) -> GradingScheme:
         """Adopt the source's scheme in a new course. Otherwise only add to it, so that no total changes."""
-        source, scheme, ids = (
-            self._model.scheme,
-            await load_scheme(self._session, self._course),
-            await self._stable_ids(),
-        )
+        source = self._model.scheme
+        scheme = await load_scheme(self._session, self._course)
+        ids = await self._stable_ids()
         has_other_work = ids.keys() - {item.plan_id for item in self._model.items} or await self._records(
             ManualColumn
         )
@@ -357,7 +362,8 @@ class CourseImport:
             if rule.item not in ids or ids[rule.item] in ruled:
                 continue
             if rule.category is not None and not is_new:
-                category, names = source.categories[rule.category], [own.name for own in scheme.categories]
+                category = source.categories[rule.category]
+                names = [own.name for own in scheme.categories]
                 if category.name and category.name not in names and len(names) < MAX_CATEGORIES:
                     names.append(category.name)
                     scheme = replace(scheme, categories=(*scheme.categories, replace(category, weight=0)))

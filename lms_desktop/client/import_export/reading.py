@@ -70,7 +70,8 @@ async def read_course(
         InvalidFileError: Nothing can be read from it, or it exceeds a limit.
     """
     model = await _read_model(source, scratch, limits, choose_lessons, on_progress)
-    items, files = {item.plan_id: item for item in model.items}, {}
+    items = {item.plan_id: item for item in model.items}
+    files = {}
     pending = [item for item in model.items if item.files]
     for start in range(0, len(pending), _CHECK_STEP):
         step = pending[start : start + _CHECK_STEP]
@@ -141,7 +142,8 @@ async def _read_model(
 def _apply_checks(
     item: CourseItem, results: list[CheckedFile | InvalidFileError]
 ) -> tuple[CourseItem, tuple[CheckedFile, ...]]:
-    usable, notes = [], []
+    usable = []
+    notes = []
     for source, result in zip(item.files, results, strict=True):
         if isinstance(result, CheckedFile):
             usable.append(replace(result, file=replace(result.file, executable=source.executable)))

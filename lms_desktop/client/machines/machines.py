@@ -125,7 +125,8 @@ class MachinesOverview:
 
 async def load_overview(session: Session, *, include_tutors: bool = True) -> MachinesOverview:
     """Return the local node's view of all machines. Querying the tutors can take several seconds."""
-    status, response = await session.status(), await session.link.call(ListMachines())
+    status = await session.status()
+    response = await session.link.call(ListMachines())
     machines = tuple(sorted(response.machines, key=lambda row: row.name.casefold()))
     (school,) = await session.query(get_school)
     tutors: tuple[TutorState, ...] = ()
@@ -479,7 +480,8 @@ async def get_clock_notice(link: Link, status: NodeStatus) -> ClockNotice:
     rows = await link.query(get_school)
     if not rows:
         return ClockNotice()
-    zone, now = rows[0].zone, int(time.time() * 1000) + status.ahead_ms
+    zone = rows[0].zone
+    now = int(time.time() * 1000) + status.ahead_ms
     if status.timestamp_ms > now + 3 * MINUTE:
         return ClockNotice(
             _(
@@ -530,10 +532,12 @@ async def ask_sample_question(session: Session, *, machine: int) -> SampleAnswer
     ).sign(session.cluster_id, session.keys.signing)
     started_at = time.monotonic()
     await session.link.call(AskTutor(question.raw, machine))
-    first_token_s, after = 0.0, 0
+    first_token_s = 0.0
+    after = 0
     while True:
         for update in await session.link.call(ReadAnswer(question.question_id, after, SAMPLE_WAIT_MS)):
-            after, elapsed_s = after + 1, time.monotonic() - started_at
+            after = after + 1
+            elapsed_s = time.monotonic() - started_at
             match update:
                 case TextDelta():
                     first_token_s = first_token_s or elapsed_s

@@ -108,11 +108,9 @@ async def create_school(  # noqa: PLR0913
         FileWriteError: The kit could not be written, so no school was created.
         NodeRequestError: This machine already has a school.
     """
-    school, name, username = (
-        school.strip(),
-        administrator_name.strip(),
-        administrator_username.strip().lower(),
-    )
+    school = school.strip()
+    name = administrator_name.strip()
+    username = administrator_username.strip().lower()
     _check_names(school, zone, name, username)
     node = await link.hello()
     if node.cluster_id is not None:

@@ -158,7 +158,8 @@ async def _send_invitations(
         await session.enqueue(envelope, None, _("Invitation for {name}").format(name=invitation.name))
 
     codes: dict[tuple[int, bytes, int], int] = {}
-    sent, failure = 0, ""
+    sent = 0
+    failure = ""
     try:
         while len(codes) == sent < len(signed) and not should_stop():
             batch = signed[sent : sent + BATCH_SIZE]
@@ -253,7 +254,8 @@ async def rename(
         ((row.id_hash, row.email_hash) for row in await list_accounts(session) if row.person == person),
         (b"", b""),
     )
-    name, surname = " ".join(name.split()), surname.strip()
+    name = " ".join(name.split())
+    surname = surname.strip()
     command = PersonRename(person, name, username.strip().lower(), *hashes, surname, sort_name(name, surname))
     await _check_username_available(session, command.username, person)
     return await session.send(command, label=_("Change name and username"))
@@ -296,7 +298,8 @@ async def render_invitations_pdf(*, invitations: tuple[PrintableInvitation, ...]
 
 def _prepare_new_account(session: Session, person: NewPerson) -> tuple[PrintableInvitation, PersonAdd]:
     code = generate_invitation_code()
-    name, username = person.name.strip(), person.username.strip().lower()
+    name = person.name.strip()
+    username = person.username.strip().lower()
     key = derive_invitation_key(session.cluster_id, code)
     command = PersonAdd(
         name,

@@ -31,7 +31,8 @@ class ProgramRunner:
         self._loop = asyncio.get_running_loop()
         self._thread = ThreadPoolExecutor(1, "sandbox")
         self._sandbox: Sandbox = Sandbox(self._on_loop(on_preparing))
-        self._suite, self._autograder = suite, Autograder(self._sandbox, suite)
+        self._suite = suite
+        self._autograder = Autograder(self._sandbox, suite)
 
     def __enter__(self) -> Self:
         return self

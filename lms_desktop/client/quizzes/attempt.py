@@ -106,24 +106,32 @@ class QuizAttempt:
     def __init__(
         self, session: Session, quiz: QuizRow, paper: QuizPaper, point: _ResumePoint, clock: AttemptClock
     ) -> None:
-        self.quiz, self.row, self.paper, self.clock = quiz, point.row, paper, clock
+        self.quiz = quiz
+        self.row = point.row
+        self.paper = paper
+        self.clock = clock
         self.prompts = paper.draw(self.row.student, self.row.number)
         self.extra_percent = 0
         self.ack: ValueAck | None = None
         self._save_error: ClientError | None = None
         self._error: ClientError | None = None
-        self._session, self._key = session, point.key
-        now, machine = clock.now_ms(), (session.link.node and session.link.node.machine) or 0
+        self._session = session
+        self._key = point.key
+        now = clock.now_ms()
+        machine = (session.link.node and session.link.node.machine) or 0
         self.is_autosave_missing = (
             now - self.row.started > INTERRUPTION_MS if point.save is None else point.save.is_only_in_log
         )
         self._answers = AttemptAnswers(machine, self.row.started, 0, self.row.number)
         self._presence = AttemptPresence(machine, now, 0)
         # Cluster time also orders this takeover after those whose saves cannot be reached.
-        slot, takeover = random_bytes(8), now
+        slot = random_bytes(8)
+        takeover = now
         if point.save is not None:
-            value, answers = point.save.value, point.save.answers
-            takeover, self._answers = max(takeover, value.takeover + 1), answers
+            value = point.save.value
+            answers = point.save.answers
+            takeover = max(takeover, value.takeover + 1)
+            self._answers = answers
             # A checkpoint's slot may hold newer answers on computers that are off.
             if (answers.machine, value.attempt) == (
                 machine,
@@ -151,7 +159,8 @@ class QuizAttempt:
         self._next_heartbeat = 0
         self._was_active = self._is_taken_over = False
         self._submission: OutboxItem | None = None
-        self._save_lock, self._submit_lock = asyncio.Lock(), asyncio.Lock()
+        self._save_lock = asyncio.Lock()
+        self._submit_lock = asyncio.Lock()
 
     def _new_writer(self, topic: str, slot: bytes, takeover: int) -> ValueWriter:
         return ValueWriter(
@@ -258,7 +267,8 @@ class QuizAttempt:
         """Report that the student has left the window or returned. Only exams record this."""
         if self.quiz.settings.exam_mode and self.is_editable and is_away != self._presence.is_away:
             self._answers = replace(self._answers, window_exits=self._answers.window_exits + is_away)
-            self._presence, self._next_heartbeat = replace(self._presence, is_away=is_away), 0
+            self._presence = replace(self._presence, is_away=is_away)
+            self._next_heartbeat = 0
 
     async def run(self, on_tick: Callable[[], None] = lambda: None) -> None:
         """Autosave, send heartbeats and submit at the deadline, until it is submitted or taken over."""
@@ -317,7 +327,8 @@ class QuizAttempt:
 
     async def refresh(self) -> None:
         """Pick up the staff's changes and the leader's time."""
-        session, row = self._session, self.row
+        session = self._session
+        row = self.row
         self.quiz = await load_quiz(session, row.assignment)
         rows = await session.query(list_attempts, row.assignment, row.student)
         self.row = next((other for other in rows if other.attempt == row.attempt), row)
@@ -375,7 +386,8 @@ class QuizAttempt:
 
     async def send_heartbeat(self) -> None:
         """Report the student's progress to staff. Raises like `save`."""
-        now, last = self.clock.now_ms(), self._presence
+        now = self.clock.now_ms()
+        last = self._presence
         self._next_heartbeat = now + HEARTBEAT_INTERVAL_MS
         is_waiting_for_refund = not self._was_active and last.lost_ms > 0
         self._presence = replace(
@@ -400,7 +412,8 @@ class QuizAttempt:
 
     async def checkpoint(self) -> None:
         """Queue a copy of the current answers for the log, with links to their files."""
-        row, save = self.row, await self._sign()
+        row = self.row
+        save = await self._sign()
         self._checkpointed = self.clock.now_ms(), save.answers.responses
         await save_record(
             self._session,
@@ -564,7 +577,8 @@ async def resume_attempt(
         InvalidInputError: No attempt is open.
         CannotDecryptError: The student's passphrase was reset, and staff have not restored access yet.
     """
-    student, quiz = session.person.number, await load_quiz(session, assignment)
+    student = session.person.number
+    quiz = await load_quiz(session, assignment)
     queued = await list_queued_attempts(session)
     rows = await session.query(list_attempts, assignment, student)
     row = next((row for row in rows if row.submission is None and row.attempt not in queued), None)

@@ -182,7 +182,8 @@ async def read_autosaves(
     ]
     saves = defaultdict(list)
     for received, answers in await _decrypt_all(session, values, attempts, AttemptAnswers):
-        value, age_ms = received.value, received.age_ms if received.witnessed else None
+        value = received.value
+        age_ms = received.age_ms if received.witnessed else None
         saves[value.attempt].append(
             SignedAnswers(
                 value,

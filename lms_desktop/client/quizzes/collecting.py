@@ -234,7 +234,8 @@ async def collect_attempts(
     Returns:
         The outbox items. Those that are not settled are waiting for a quorum.
     """
-    queued, items = await list_queued_attempts(session), []
+    queued = await list_queued_attempts(session)
+    items = []
     for attempt in attempts:
         if attempt.row.attempt in queued or attempt.error is not None:
             continue

@@ -128,7 +128,8 @@ async def load_live_attempts(session: Session, quiz: QuizRow) -> list[LiveAttemp
     """Return the attempts of the students whom the user teaches. Works without a quorum; poll it."""
     taught = await load_taught_attempts(session, quiz, thorough=False)
     heartbeats = await read_presence(session, quiz, taught.access, thorough=False)
-    extra, now = await load_extra_time(session, quiz.course), await cluster_time(session)
+    extra = await load_extra_time(session, quiz.course)
+    now = await cluster_time(session)
     attempts = []
     for row in taught.rows:
         received, presence = heartbeats.get(row.attempt, (None, None))

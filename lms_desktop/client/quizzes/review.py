@@ -47,9 +47,11 @@ def encode_review(
     key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse], *, show_answers: bool
 ) -> bytes:
     """Return the plaintext of a `QuizReview`, padded so that its size hides which feedback applies."""
-    results, size = [], _HEADER_BYTES
+    results = []
+    size = _HEADER_BYTES
     for scored in responses:
-        result, prompt = scored.result, scored.prompt
+        result = scored.result
+        prompt = scored.prompt
         results.append((scored.response, result if show_answers else result.without_answers()))
         item = replace(key.items[prompt.item].without_hints(), text="", name="", category="")
         size += len(encode((item, scored.response, result.comment))) + _SCORE_BYTES
@@ -114,7 +116,8 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
 
 
 async def _review_practice(session: Session, quiz: QuizRow) -> ReviewedAttempt | None:
-    paper, student = await load_student_paper(session, quiz), session.person.number
+    paper = await load_student_paper(session, quiz)
+    student = session.person.number
     submissions = {
         row.submission: row for row in await session.query(list_assignment_submissions, quiz.assignment)
     }

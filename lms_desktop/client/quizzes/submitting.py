@@ -156,7 +156,8 @@ async def match_autosaves(
     Args:
         saves: From `read_autosaves`, which has verified them.
     """
-    rows, matched = [row for row in submissions if saves.get(row.attempt or 0)], {}
+    rows = [row for row in submissions if saves.get(row.attempt or 0)]
+    matched = {}
     contents = await session.decryptor.decrypt_all_as_staff(rows, SubmissionContent)
     for row, details in zip(rows, contents, strict=True):
         if (

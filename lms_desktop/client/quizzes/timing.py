@@ -82,7 +82,8 @@ async def set_extra_time(session: Session, course: int, percents: Mapping[int, i
                 _("{name} has not signed in yet.").format(name=row.name),
                 hint=_("You can give them extra time after their first sign-in."),
             )
-    students, is_pending = [row.person for row in members if row.encryption is not None], False
+    students = [row.person for row in members if row.encryption is not None]
+    is_pending = False
     for student in students:
         wait_s = None if student == students[-1] else 0
         record = records.get(student, ExtraTime(0))

@@ -209,7 +209,8 @@ def _plaintext_type(command: Command) -> type[ItemPlaintext] | None:
 async def _decrypt(
     session: Session, change: LostChange, orphaned_keys: list[EncryptionKey]
 ) -> ItemPlaintext | None:
-    kind, encrypted = _plaintext_type(change.command), getattr(change.command, "content", None)
+    kind = _plaintext_type(change.command)
+    encrypted = getattr(change.command, "content", None)
     if kind is None or not isinstance(encrypted, EncryptedItem):
         return None
     context = change.command_id.context(kind.TYPE, change.course, change.details.assignment)

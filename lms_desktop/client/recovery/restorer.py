@@ -135,15 +135,18 @@ class _Restorer:
         self._awaited: set[int] = set()
 
     async def restore(self, change: LostChange) -> None:
-        session, original = self._session, change.command_id
+        session = self._session
+        original = change.command_id
         await self._check_dependencies(change)
-        command_id, gap = await _replacement_id(session, change), range(0)
+        command_id = await _replacement_id(session, change)
+        gap = range(0)
         if Trait.KEEPS_ID in change.command.TRAITS:
             next_seq = await session.link.call(
                 ReopenClientSession(original.author, original.client_session, original.seq)
             )
             if next_seq <= original.seq:
-                command_id, gap = original, range(next_seq, original.seq)
+                command_id = original
+                gap = range(next_seq, original.seq)
         command = await self._rebuild(change, command_id)
         code = await session.link.call(ValidateCommand(session.sign(session.keys, command_id, command).raw))
         if code:
@@ -202,7 +205,8 @@ class _Restorer:
 
     async def _await_submissions(self, change: LostChange) -> bool:
         """Return whether the assignment's submissions have been recovered. Waits once per assignment."""
-        assignment, loop = self._remap(change.details.assignment), asyncio.get_running_loop()
+        assignment = self._remap(change.details.assignment)
+        loop = asyncio.get_running_loop()
         deadline = loop.time() + (0 if assignment in self._awaited else self._resubmission_s)
         graded = getattr(change.command, "submission", 0)
         while graded is not None:
@@ -373,7 +377,8 @@ def _ended_draft(command: Command) -> int | None:
 
 
 async def _replacement_id(session: Session, change: LostChange) -> CommandRef:
-    author, client_session = change.command_id.author, replacement_client_session(change.command_id.reference)
+    author = change.command_id.author
+    client_session = replacement_client_session(change.command_id.reference)
     return CommandRef(
         author, client_session, await session.link.call(ReopenClientSession(author, client_session, 0))
     )

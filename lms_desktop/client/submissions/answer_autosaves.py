@@ -92,11 +92,16 @@ class AnswerAutosave:
 
     def __init__(self, session: Session, assignment: int) -> None:
         self.answer = TypedAnswer()
-        self.is_synced, self.synced_at, self.is_delayed = True, 0, False
+        self.is_synced = True
+        self.synced_at = 0
+        self.is_delayed = False
         self.error = self.warning = ""
         self.on_change: Callable[[], None] = lambda: None
-        self._session, self._assignment, self._name = session, assignment, f"{_AUTOSAVE_PREFIX}{assignment}"
-        self._slot, self._replica = AutosaveSlot(session), secrets.randbits(52) + 1
+        self._session = session
+        self._assignment = assignment
+        self._name = f"{_AUTOSAVE_PREFIX}{assignment}"
+        self._slot = AutosaveSlot(session)
+        self._replica = secrets.randbits(52) + 1
         self._log_time = self._ahead_ms = 0
         self._has_read_local = False
         self._lock = asyncio.Lock()
@@ -123,7 +128,8 @@ class AnswerAutosave:
     def edit(self, text: str, submitted: int = 0) -> None:
         """Replace the text, which is then saved in the background. See `TypedAnswer` for `submitted`."""
         if text != self.answer.text:
-            clock, now = dict(self.answer.clock), int(time.time() * 1000) + self._ahead_ms
+            clock = dict(self.answer.clock)
+            now = int(time.time() * 1000) + self._ahead_ms
             clock[self._replica] = clock.get(self._replica, 0) + 1
             self._set(
                 TypedAnswer(
@@ -143,10 +149,13 @@ class AnswerAutosave:
             if self.is_synced:
                 return
             try:
-                row, answer = await get_assignment(self._session, self._assignment), self.answer
-                self.is_delayed, self.error = not await self._slot.save(row, answer, wait_s), ""
+                row = await get_assignment(self._session, self._assignment)
+                answer = self.answer
+                self.is_delayed = not await self._slot.save(row, answer, wait_s)
+                self.error = ""
                 if not self.is_delayed:
-                    self.is_synced, self.synced_at = answer is self.answer, answer.time
+                    self.is_synced = answer is self.answer
+                    self.synced_at = answer.time
                     self._save_locally()
             except ClientError as error:
                 self.is_delayed, self.error = True, str(error)
@@ -175,7 +184,8 @@ class AnswerAutosave:
                 local = await self._session.local_autosaves.load(self._name, LocalAnswer)
             except FileWriteError as error:
                 return str(error)
-            self._has_read_local, self._log_time = True, local.log_time if local else 0
+            self._has_read_local = True
+            self._log_time = local.log_time if local else 0
             self._merge([local.answer] if local else [])
             self._save_locally()
         return ""
@@ -183,10 +193,13 @@ class AnswerAutosave:
     async def _drop_if_erased(self) -> None:
         """Keep the local copy from undoing an erasure, unless the student has edited it since signing in."""
         session = self._session
-        status, erased = await session.status(), await own_erasure_time(session)
+        status = await session.status()
+        erased = await own_erasure_time(session)
         if 0 < self._log_time < erased and self._replica not in dict(self.answer.clock):
-            self.answer, self.is_synced = TypedAnswer(), True
-        self._log_time, self._ahead_ms = max(status.timestamp_ms, erased), status.ahead_ms
+            self.answer = TypedAnswer()
+            self.is_synced = True
+        self._log_time = max(status.timestamp_ms, erased)
+        self._ahead_ms = status.ahead_ms
         self._save_locally()
 
     def _merge(self, answers: Iterable[TypedAnswer]) -> None:
@@ -196,7 +209,8 @@ class AnswerAutosave:
         self.on_change()
 
     def _set(self, answer: TypedAnswer) -> None:
-        self.answer, self.is_synced = answer, False
+        self.answer = answer
+        self.is_synced = False
         self._save_locally()
         self.resume()
 

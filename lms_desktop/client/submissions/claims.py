@@ -100,7 +100,8 @@ async def save_claim_nonce(session: Session, raw: bytes) -> None:
     Raises:
         WireError: The receipt is malformed.
     """
-    receipt, command = FileReceipt.parse(raw), build_claim(raw)
+    receipt = FileReceipt.parse(raw)
+    command = build_claim(raw)
     if command.student == session.person.number:
         proof = FileNonce(receipt.nonce, command.file_commitment)
         await session.local_autosaves.save(_NONCE_KEY_PREFIX + encode(proof).hex(), proof)

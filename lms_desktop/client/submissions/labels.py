@@ -85,7 +85,8 @@ def resubmission_notice(details: AssignmentDetails) -> tuple[str, str]:
 
 def version_notice(details: AssignmentDetails) -> tuple[str, str]:
     """Say why the student's latest version is not the one that counts."""
-    deadline, current = details.deadline, details.current_version
+    deadline = details.deadline
+    current = details.current_version
     if details.conflicting_version and current:
         return deadline.conflict_text(details.conflicting_version, current.number), "warning"
     return deadline.held_text(), "warning"
@@ -104,7 +105,8 @@ def extension_notice(details: AssignmentDetails) -> tuple[str, str]:
 
 def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
     """Say whether work submitted now would be on time, late or refused."""
-    deadline, current = details.deadline, details.current_version
+    deadline = details.deadline
+    current = details.current_version
     if deadline.status.exempt or (current and not deadline.accepts_submissions):
         return "", "accent"
     is_missing = deadline.accepts_submissions and deadline.is_overdue and current is None

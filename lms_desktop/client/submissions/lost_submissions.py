@@ -130,7 +130,8 @@ class LostSubmissionMonitor:
 
     async def _save(self, new: SavedReceipt) -> None:
         """Store a receipt, evicting the oldest if the limit is exceeded."""
-        saved_receipts, drafts = await self._load(), self._session.local_autosaves
+        saved_receipts = await self._load()
+        drafts = self._session.local_autosaves
         await drafts.save(new.storage_key, new)
         saved_receipts[new.position] = new
         if len(saved_receipts) > MAX_SAVED_RECEIPTS:

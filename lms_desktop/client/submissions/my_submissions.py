@@ -46,7 +46,8 @@ class SubmissionHistory:
 
 async def load_submission_history(session: Session) -> SubmissionHistory:
     """Load and decrypt all submissions of the signed-in student."""
-    student, student_allowances = session.person.number, await load_accommodations(session)
+    student = session.person.number
+    student_allowances = await load_accommodations(session)
     rows = await session.query(list_student_submissions, student, student_allowances)
     rows = await excuse_granted_time(session, rows)
     committed_ids = {(row.author, row.client_session, row.seq) for row in rows}

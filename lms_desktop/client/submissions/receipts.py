@@ -173,7 +173,8 @@ async def _decrypt_envelope(session: Session, raw: bytes, timestamp: int) -> Sub
     assignments = await session.query(get_assignment, command.assignment)
     if not assignments:
         return None
-    encrypted, student_key = command.details, command.details.student
+    encrypted = command.details
+    student_key = command.details.student
     assert student_key is not None  # Validation requires it.
     row = EncryptedRow(
         assignments[0].course,
@@ -203,7 +204,9 @@ def describe_collection(session: Session, receipt: ReceiptDetails) -> str:
 
 async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> bytes:
     """Render a receipt as a PDF with the machine-readable receipt embedded."""
-    is_durable, version, details = receipt.state is ItemState.DURABLE, receipt.version, receipt.details
+    is_durable = receipt.state is ItemState.DURABLE
+    version = receipt.version
+    details = receipt.details
     total = _("{n} in total. “lms-desktop verify” lists them all.").format(
         n=format_integer(len(details.files))
     )

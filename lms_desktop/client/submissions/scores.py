@@ -39,7 +39,8 @@ class Score(NamedTuple):
         if (assessment := grade.rubric) is None or not assessment.attempts:
             return cls(grade.points, scale, submitted)
         first, *rest = assessment.attempts
-        factor, adjustment = assessment.rubric.factor, assessment.adjustment
+        factor = assessment.rubric.factor
+        adjustment = assessment.adjustment
         others = (
             replace(other, points=max(0, factor.apply(other.points) + adjustment))
             for other in rest
@@ -80,7 +81,8 @@ class Score(NamedTuple):
 async def load_own_grade(session: Session, row: GradeRow, status: SubmissionStatusRow) -> GradeContent:
     """Like `decrypt_own_grade`, with the points that the gradebook shows."""
     stored = decrypt_own_grade(session, row)
-    grade, score = stored.at_scale(status.scale), Score.of(stored, stored.scale, None)
+    grade = stored.at_scale(status.scale)
+    score = Score.of(stored, stored.scale, None)
     if score is None or not score.others:
         return grade
     late = (await load_scheme(session, status.course)).late

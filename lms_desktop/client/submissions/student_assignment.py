@@ -102,7 +102,8 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         InvalidInputError: The assignment does not exist, or the student is not enrolled in its course.
     """
     row = await get_assignment(session, assignment)
-    student, override_set = session.person.number, await load_overrides(session)
+    student = session.person.number
+    override_set = await load_overrides(session)
     statuses = await session.query(get_student_status, assignment, student, override_set.accommodations)
     if not statuses:
         raise InvalidInputError(

@@ -433,16 +433,15 @@ async def resend_submission(
         None if it must be submitted anew: the student's keys have changed, the receipt lists other files, or
         it went to another gateway whose proof no longer counts.
     """
-    envelope, by_hash = (
-        Envelope.parse(receipt.envelope),
-        {hashlib.sha256(data).digest(): data for data in contents},
-    )
+    envelope = Envelope.parse(receipt.envelope)
+    by_hash = {hashlib.sha256(data).digest(): data for data in contents}
     # The gateway supplied the envelope, and must not be able to choose the key that encrypts the files.
     is_own = envelope.verify(session.cluster_id, session.keys.signing.public)
     if not is_own or {file.sha256 for file in receipt.files} != by_hash.keys():
         return None
     command = decode(Submission, envelope.body)
-    row, details = await get_assignment(session, command.assignment), command.details
+    row = await get_assignment(session, command.assignment)
+    details = command.details
     assert details.student is not None
     command_id = CommandRef(envelope.author, envelope.client_session, envelope.seq)
     context = command_id.context(SUBMISSION, row.course, command.assignment)
@@ -542,7 +541,8 @@ async def _record_upload(
 
     This is best effort: the node can store the submission even if the user's folder is full.
     """
-    client_session, queued_ms = random_bytes(CLIENT_SESSION_BYTES), await session.now_ms()
+    client_session = random_bytes(CLIENT_SESSION_BYTES)
+    queued_ms = await session.now_ms()
     title = (await get_assignment(session, assignment)).content.title
     upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
     drafts = session.local_autosaves
@@ -558,7 +558,9 @@ async def _record_upload(
 async def _encrypt_and_queue(
     session: Session, upload: PendingUpload, on_progress: Callable[[SubmissionProgress], None] | None
 ) -> OutboxItem:
-    assignment, keys, decryptor = upload.assignment, session.keys, session.decryptor
+    assignment = upload.assignment
+    keys = session.keys
+    decryptor = session.decryptor
     row = await get_assignment(session, assignment)
     command_id = CommandRef(session.person.number, upload.client_session, 0)
     context = command_id.context(SUBMISSION, row.course, assignment)
@@ -624,8 +626,11 @@ async def submit_contents(
         saved_at: When the student saved it, in Unix ms.
         replaces: See `Submission`, also for `attempt`.
     """
-    row, files = await get_assignment(session, assignment), tuple(file for file, _data in contents)
-    command_id, item_key, nonce = session.new_command_id(), generate_item_key(), generate_file_nonce()
+    row = await get_assignment(session, assignment)
+    files = tuple(file for file, _data in contents)
+    command_id = session.new_command_id()
+    item_key = generate_item_key()
+    nonce = generate_file_nonce()
     context = command_id.context(SUBMISSION, row.course, assignment)
     details, file_list = _describe_files(files, "", nonce)
     blob = b"".join([*(data for _file, data in contents), file_list])

@@ -192,7 +192,8 @@ def list_edited_files(session: Session) -> list[EditedFile]:
     """Return the user's edited files, the most recently saved first and generated ones last."""
     result = []
     for folder in session.private_dir.glob(f"{PREFIX}*"):
-        original, exported = _recorded(folder, "original"), _recorded(folder, "exported")
+        original = _recorded(folder, "original")
+        exported = _recorded(folder, "exported")
         documents = dict(_documents(folder))
         own = _own_work(documents)
         for name, path in documents.items():
@@ -434,11 +435,16 @@ class _FolderSweep:
         since: float,
         late: LateSaves,
     ) -> None:
-        self._folder, self._documents, self._session, self._late = folder, documents, session, late
+        self._folder = folder
+        self._documents = documents
+        self._session = session
+        self._late = late
         self._since = since
-        self._vault, self._own = _vault(folder), _own_work(documents)
+        self._vault = _vault(folder)
+        self._own = _own_work(documents)
         self._in_use = open_files.being_edited(documents.values())
-        self._original, self._at_sign_out = _recorded(folder, "original"), _recorded(folder, "signed-out")
+        self._original = _recorded(folder, "original")
+        self._at_sign_out = _recorded(folder, "signed-out")
         has_edits = any(self._vault.glob("*.enc"))
         if not (self._vault / "signed-out").exists():
             fingerprints = {_current_fingerprint(folder, name) for name in documents}
@@ -460,7 +466,8 @@ class _FolderSweep:
                 log.warning("cannot encrypt a file in %s yet: %s", self._folder.name, error.strerror)
 
     def _sweep_file(self, name: str, path: Path, settle_s: float) -> None:
-        before, fingerprint = path.stat(), _fingerprint(name, file_sha256(path))
+        before = path.stat()
+        fingerprint = _fingerprint(name, file_sha256(path))
         is_edited = fingerprint not in self._original
         stays = path in self._in_use or (is_edited and abs(time.time() - before.st_mtime) < settle_s)
         if stays and is_lock_file(name):  # Restoring a swap file would make the editor report a crash.
@@ -487,10 +494,13 @@ class _FolderSweep:
         return name in self._own and _FOLDER_REMAINS in self._at_sign_out and not was_left_open
 
     def _keep_late_save(self, name: str, status: os.stat_result, version: str) -> None:
-        late, session, path = _late_folder(self._folder), self._session, self._folder / name
+        late = _late_folder(self._folder)
+        session = self._session
+        path = self._folder / name
         if max(status.st_mtime, status.st_ctime) < self._since and not self._may_be_a_strangers(name):
             session = None  # It was saved just before they signed in.
-        vault, user = _vault(late), session.private_dir.name if session else "0"
+        vault = _vault(late)
+        user = session.private_dir.name if session else "0"
         if any(vault.glob(f"{version}-*.enc")):  # An earlier sweep saw it, so it is not this user's.
             return
         if session is not None and name in self._own:
@@ -508,7 +518,8 @@ class _FolderSweep:
 def _copy_late_save(session: Session, source: Path, name: str) -> None:
     """Add a file to the user's edited files. It replaces their previous copy unless they have edited that."""
     folder = create(session, os.fsencode(source))
-    path, partial = folder / name, _vault(folder) / "partial"
+    path = folder / name
+    partial = _vault(folder) / "partial"
     if _current_fingerprint(folder, name) not in _recorded(folder, "copied"):
         path = unique_path(path)
     with (source / name).open("rb") as file, partial.open("wb") as sink:
@@ -673,7 +684,8 @@ def _recorded(folder: Path, kind: str) -> set[str]:
 
 def unique_path(path: Path) -> Path:
     """Return `path`, with a number added if it exists."""
-    candidate, number = path, 1
+    candidate = path
+    number = 1
     while candidate.exists():
         number += 1
         candidate = path.with_stem(f"{path.stem} ({number})")

@@ -113,7 +113,8 @@ class PracticeRound:
         self.missed: set[PracticeQuestion] = set()
         self.skipped = 0
         self.problems: list[str] = []
-        self._session, self._course = session, course
+        self._session = session
+        self._course = course
         self._has_quizzes = False
         self._corrections: dict[int, RecordBlob | None] = {}  # the latest applied, by quiz
         self._tried: set[QuizQuestion] = set()
@@ -351,7 +352,8 @@ class PracticeRound:
         prompts = await asyncio.to_thread(
             paper.draw, self._session.person.number, await self._session.now_ms()
         )
-        questions, introduction = [], None
+        questions = []
+        introduction = None
         for prompt in prompts:
             if not prompt.fields:
                 introduction = prompt
@@ -384,7 +386,8 @@ def describe_response(scored: ScoredResponse) -> tuple[str, str, StudyTask]:
 
     They have only what the student's results show: no correct answer unless it was released.
     """
-    prompt, limit = scored.prompt, MAX_QUESTION_LENGTH // 3
+    prompt = scored.prompt
+    limit = MAX_QUESTION_LENGTH // 3
     question = BLANK_MARKER.sub("____", item_plain_text(prompt.text))[-2 * limit :] or _("Explain this")
     if solution := plain_answer(prompt, Response(prompt.item, scored.result.review.solution)):
         question += "\n" + _("Correct answer: {answer}").format(answer=solution)[:limit]

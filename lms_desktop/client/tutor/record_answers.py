@@ -175,7 +175,8 @@ async def _answer_for_course(
     """Return one line per relevant assignment, and the page that lists them all."""
     if reason is RelevanceReason.MISSING:
         reason = RelevanceReason.DUE  # both ask about outstanding work
-    target, empty_text = LinkTarget.COURSE, _("Nothing is due right now.")
+    target = LinkTarget.COURSE
+    empty_text = _("Nothing is due right now.")
     if session.person.role is not Role.STUDENT:
         rows = await session.query(list_assignments, course)
         open_rows = (
@@ -185,12 +186,15 @@ async def _answer_for_course(
         )
         assignments = [row.assignment for row in open_rows]
     elif reason is RelevanceReason.ARRIVED:
-        target, empty_text = LinkTarget.SUBMISSIONS, _("You have not submitted anything in this course yet.")
+        target = LinkTarget.SUBMISSIONS
+        empty_text = _("You have not submitted anything in this course yet.")
         assignments = await _submitted_assignments(session, course, now)
     else:
-        student, overrides = session.person.number, await load_accommodations(session)
+        student = session.person.number
+        overrides = await load_accommodations(session)
         if reason in (RelevanceReason.GRADE, RelevanceReason.FEEDBACK):
-            target, empty_text = LinkTarget.GRADES, _("You have no grades in this course yet.")
+            target = LinkTarget.GRADES
+            empty_text = _("You have no grades in this course yet.")
             statuses = await session.query(list_graded_assignments, student, overrides)
         else:
             statuses = await session.query(list_outstanding_assignments, student, now, overrides)
@@ -230,7 +234,8 @@ async def _submitted_assignments(session: Session, course: int, now: int) -> lis
 def _describe_due_date(state: _AssignmentState) -> list[str]:
     if state.due == NO_DUE_DATE:
         return [_("It has no due date.")]
-    at, details = state.format_time(state.due), state.details
+    at = state.format_time(state.due)
+    details = state.details
     if has_passed(state.due, state.now):
         ago = format_interval(state.due, state.now, state.zone)
         lines = [_("It was due on {date} at {time}, {span} ago.").format(**at, span=ago)]
@@ -252,7 +257,8 @@ def _describe_due_date(state: _AssignmentState) -> list[str]:
 
 
 def _describe_late_policy(state: _AssignmentState, *, has_deduction: bool = False) -> list[str]:
-    details, at = state.details, state.format_time(state.due)
+    details = state.details
+    at = state.format_time(state.due)
     lines = []
     if details is not None and details.current_version is not None:
         lines.append(_describe_lateness(details.current_version))
@@ -332,7 +338,8 @@ def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails)
 async def _describe_missing(
     session: Session, state: _AssignmentState, details: AssignmentDetails
 ) -> list[str]:
-    required, submission = state.row.content.required_files, details.current_version
+    required = state.row.content.required_files
+    submission = details.current_version
     if submission is None and (details.pending or state.is_exempt):
         return _describe_no_submission(state, details)
     if submission is None:
@@ -397,7 +404,8 @@ def _describe_feedback(state: _AssignmentState, details: AssignmentDetails) -> l
     grade = details.grade
     if grade is None or grade.content.points is None:
         return _describe_grade(state, details)
-    text, returned = grade.content.feedback, grade.content.returned
+    text = grade.content.feedback
+    returned = grade.content.returned
     if len(text) > MAX_FEEDBACK_CHARS:
         text = f"{text[:MAX_FEEDBACK_CHARS].rstrip()} ..."
     comment = _("{name} wrote: “{feedback}”").format(name=grade.row.author_name, feedback=text)

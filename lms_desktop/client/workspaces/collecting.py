@@ -53,12 +53,11 @@ async def preview_collection(
         read_saved(session, grading_list.row, WorkspaceState, thorough=True),
         read_saved(session, grading_list.row, TypedAnswer, thorough=True),
     )
-    now, result = await session.now_ms(), []
+    now = await session.now_ms()
+    result = []
     for row in rows:
-        autosaves, answer = (
-            workspaces.of(row.student),
-            await asyncio.to_thread(merge_answers, answers.of(row.student)),
-        )
+        autosaves = workspaces.of(row.student)
+        answer = await asyncio.to_thread(merge_answers, answers.of(row.student))
         history, has_unreadable = await storage.list_checkpoints(session, grading_list.row, row.student)
         has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
         states, is_complete = await storage.find_new_states(session, autosaves, history, WorkspaceState())
@@ -90,7 +89,8 @@ def _with_answer(state: WorkspaceState, answer: TypedAnswer) -> WorkspaceState:
     if not answer.text.strip():
         return state
     data = answer.text.encode()
-    digest, name = hashlib.sha256(data).digest(), ANSWER_FILE_NAME
+    digest = hashlib.sha256(data).digest()
+    name = ANSWER_FILE_NAME
     if any(other.casefold().partition("/")[0] == name for other in state.by_name):
         name = conflict_name(name, digest)
     file = WorkspaceFile(FileEntry(name, len(data), digest), state.dot, answer.time, manifest=None, key=b"")

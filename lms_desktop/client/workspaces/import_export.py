@@ -37,7 +37,8 @@ class _ExportBase(Record):
 
 def files_to_submit(files: Iterable[WorkspaceFile], assignment: Assignment) -> list[WorkspaceFile]:
     """Return the files that the assignment allows and has space for, preferring the student's own."""
-    chosen, space = [], assignment.max_bytes
+    chosen = []
+    space = assignment.max_bytes
     for file in sorted(files, key=lambda file: (file.is_starter, file.entry.size)):
         is_allowed = not assignment.required_files_only or matches_requirements(
             assignment.required_files, file.entry.name
@@ -51,7 +52,8 @@ def files_to_submit(files: Iterable[WorkspaceFile], assignment: Assignment) -> l
 async def prepare_workspace_submission(workspace: Workspace) -> PreparedSubmission:
     """Check the folder's files, synced or not, for `submit_files`. Raises as `prepare_submission`."""
     await workspace.open()
-    files, listing = workspace.state.files, workspace.listing
+    files = workspace.state.files
+    listing = workspace.listing
     omitted = {file for file in files if file.is_starter}.difference(
         files_to_submit(files, workspace.row.content)
     )
@@ -94,7 +96,8 @@ async def export_workspace(workspace: Workspace, parent: Path) -> Path:
 
 def _export(workspace: Workspace, parent: Path) -> Path:
     target = create_unique_folder(parent / portable_name(workspace.row.content.title))
-    root, listing = workspace.folder.path, workspace.listing
+    root = workspace.folder.path
+    listing = workspace.listing
     names = [*listing.files, *(name for name in listing.problems if name not in listing.files)]
     try:
         for name, portable in zip(names, portable_paths(names), strict=True):
@@ -159,9 +162,12 @@ def _find_export(workspace: Workspace, chosen: Path) -> Path:
 
 def _import(workspace: Workspace, chosen: Path) -> tuple[list[str], dict[str, str]]:
     source = _find_export(workspace, chosen)
-    current, base = workspace.state.by_name, _read_base(source)
+    current = workspace.state.by_name
+    base = _read_base(source)
     entries = base.files if base else [file.entry for file in current.values() if file.is_starter]
-    hashes, listing, imported = {entry.name: entry.sha256 for entry in entries}, _scan(workspace, source), []
+    hashes = {entry.name: entry.sha256 for entry in entries}
+    listing = _scan(workspace, source)
+    imported = []
     listing.files.pop(EXPORT_MARKER, None)
     for name, entry in listing.files.items():
         if entry.sha256 not in (hashes.get(name), current[name].entry.sha256 if name in current else None):

@@ -59,7 +59,8 @@ class PresenceReporter:
 
     def __init__(self, workspace: Workspace, typed: AnswerAutosave | None = None) -> None:
         self._typed = typed
-        self._workspace, self._session = workspace, workspace.session
+        self._workspace = workspace
+        self._session = workspace.session
         self._last: LessonPresence | None = None
         self._counter = 0
         self._lock = asyncio.Lock()
@@ -68,7 +69,9 @@ class PresenceReporter:
 
     async def report(self, *, is_present: bool = True) -> None:
         """Send a heartbeat, and learn whether staff have lowered the student's hand."""
-        session, workspace, student = self._session, self._workspace, self._session.person.number
+        session = self._session
+        workspace = self._workspace
+        student = self._session.person.number
         async with self._lock:
             if self._last is None or self.hand:
                 hands = await _read_hands(session, workspace.row, student)
@@ -100,7 +103,8 @@ class PresenceReporter:
             self.hand = request
 
     async def _put(self, content: ItemPlaintext, ttl_s: int) -> None:
-        session, row = self._session, self._workspace.row
+        session = self._session
+        row = self._workspace.row
         self._counter += 1
         writer = ValueWriter(
             session=session,

@@ -119,8 +119,10 @@ def _rename(file: WorkspaceFile, name: str, dot: Dot) -> WorkspaceFile:
 
 def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot) -> WorkspaceState:
     """Combine two states as the new save `dot`. Concurrent edits both survive, and beat deletions."""
-    our_files, their_files = ours.by_name, theirs.by_name
-    files, copies = [], []
+    our_files = ours.by_name
+    their_files = theirs.by_name
+    files = []
+    copies = []
     for name in our_files | their_files:
         sides = [
             (side[name], other) for side, other in ((our_files, theirs), (their_files, ours)) if name in side
@@ -161,7 +163,8 @@ def starter_state(assignment: Assignment, starter_files: Iterable[PackedFile], t
     """
     if assignment.files is None:
         return WorkspaceState()
-    manifest, files = assignment.files.manifest, []
+    manifest = assignment.files.manifest
+    files = []
     for entry, offset, deflated_size in starter_files:
         replica = int.from_bytes(hashlib.sha256(entry.sha256 + entry.name.encode()).digest()[:6])
         files.append(WorkspaceFile(entry, (replica, 1), time, manifest, None, offset, deflated_size))

@@ -66,7 +66,8 @@ async def save_checkpoint(session: Session, row: AssignmentRow, state: Workspace
         if len(keys) > keys.count(session.person.key) >= WorkspaceCheckpoint.POLICY.versions // 2:
             raise CannotDecryptError(unreadable_work_text(session))
     await session.require_supported(state)
-    size, file_list = sum(file.entry.size for file in state.files), await upload_blob(session, encode(state))
+    size = sum(file.entry.size for file in state.files)
+    file_list = await upload_blob(session, encode(state))
     await save_record(
         session,
         WorkspaceCheckpoint(state.dot, await session.now_ms(), len(state.files), size, file_list),
@@ -79,7 +80,8 @@ async def save_checkpoint(session: Session, row: AssignmentRow, state: Workspace
 
 
 async def _list_rows(session: Session, row: AssignmentRow, student: int) -> list[RecordRow]:
-    kind, reader = WorkspaceCheckpoint.TYPE, session.person.number
+    kind = WorkspaceCheckpoint.TYPE
+    reader = session.person.number
     return await session.query(list_records, kind, reader, row.course, row.assignment, student, None, True)
 
 
@@ -108,14 +110,16 @@ async def list_changes(session: Session, history: Sequence[WorkspaceCheckpoint])
 
     The oldest is compared with the starter files. Unavailable checkpoints are left out.
     """
-    changes, before = {}, None
+    changes = {}
+    before = None
     for checkpoint in reversed(history):
         with contextlib.suppress(*UNAVAILABLE):
             files = (await read_checkpoint(session, checkpoint)).files
             if before is None:
                 before = {(file.entry.name, file.entry.sha256) for file in files if file.is_starter}
             after = {(file.entry.name, file.entry.sha256) for file in files}
-            changes[checkpoint.dot], before = sorted({name for name, _sha256 in before ^ after}), after
+            changes[checkpoint.dot] = sorted({name for name, _sha256 in before ^ after})
+            before = after
     return changes
 
 
@@ -129,7 +133,9 @@ async def find_new_states(
 
     Their blobs are fetched, so that an older complete state takes the place of one that was cut short.
     """
-    states, missing, fetched = [known], [], set(known.blobs)
+    states = [known]
+    missing = []
+    fetched = set(known.blobs)
     newest_first = sorted(autosaves, key=lambda state: -sum(counter for _replica, counter in state.clock))
     sources: list[WorkspaceState | WorkspaceCheckpoint] = [*newest_first, *checkpoints]
     for source in sources:

@@ -73,9 +73,11 @@ class Workspace:
     def __init__(
         self, session: Session, row: AssignmentRow, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self.session, self.row = session, row
+        self.session = session
+        self.row = row
         self.folder = WorkspaceFolder(locate_workspace(session, row.assignment, row.content.title))
-        self.state, self.listing = WorkspaceState(), FolderListing()
+        self.state = WorkspaceState()
+        self.listing = FolderListing()
         self.starter = StarterFiles()
         self._starter_source: Assignment | None = None
         self.is_open = False
@@ -84,7 +86,8 @@ class Workspace:
         self.uploaded_bytes = 0
         self._clock = clock
         self._lock = asyncio.Lock()
-        self._replica, self._counter = secrets.randbits(52) + 1, 0
+        self._replica = secrets.randbits(52) + 1
+        self._counter = 0
         self._draft = f"{DRAFT_PREFIX}{row.assignment}"
         self._slot = AutosaveSlot(session)
         self._stored: dict[str, bytes] = {}  # the SHA-256 of each file in the last durable state
@@ -92,7 +95,8 @@ class Workspace:
         self._folders_on_disk: set[str] = set()
         self._changes_noticed = self._changes_recorded = 0
         self._on_node: set[bytes | None] = set()
-        self._needs_checkpoint, self._checkpoint_due = False, 0.0
+        self._needs_checkpoint = False
+        self._checkpoint_due = 0.0
 
     @property
     def unsynced(self) -> dict[str, str]:
@@ -166,7 +170,8 @@ class Workspace:
             states, self.is_complete = await storage.find_new_states(
                 session, saved.of(session.person.number), history, self.state
             )
-            starter, merged = await self._load_starter(), self.state
+            starter = await self._load_starter()
+            merged = self.state
             for state in (*states, starter):
                 if not merged.clock or not all(map(merged.has_seen, state.clock)):
                     merged = await asyncio.to_thread(merge, merged, state, self._next_dot())
@@ -200,7 +205,8 @@ class Workspace:
                 finally:  # The log does not depend on the value store having space.
                     if self._needs_checkpoint and (checkpoint or self._clock() >= self._checkpoint_due):
                         await storage.save_checkpoint(self.session, self.row, self.state)
-                        self._needs_checkpoint, is_pending = False, True
+                        self._needs_checkpoint = False
+                        is_pending = True
                         self._checkpoint_due = self._clock() + CHECKPOINT_INTERVAL_S
                 if is_pending and self.is_durable and not self._needs_checkpoint:
                     await self._save_locally(is_stored=True)
@@ -217,7 +223,8 @@ class Workspace:
         await self.open()
         await self.sync(checkpoint=True)
         async with self._lock:
-            dot, now = self._next_dot(), await self.session.now_ms()
+            dot = self._next_dot()
+            now = await self.session.now_ms()
             files = (replace(file, dot=dot, time=now) for file in earlier.files)
             folders = dict.fromkeys(dict(earlier.folders), dot)
             await self._check_out(self.state.advance(files, dot, now).with_folders(folders), None)
@@ -235,7 +242,8 @@ class Workspace:
     async def _read_saved(
         self, *, thorough: bool
     ) -> tuple[SavedValues[WorkspaceState], list[WorkspaceCheckpoint]]:
-        session, student = self.session, self.session.person.number
+        session = self.session
+        student = self.session.person.number
         saved = await read_saved(session, self.row, WorkspaceState, student, thorough=thorough)
         history, has_unreadable = await storage.list_checkpoints(session, self.row, student)
         if has_unreadable:
@@ -247,7 +255,8 @@ class Workspace:
         content = self.row.content
         if content != self._starter_source:
             try:
-                self.starter, self._starter_source = await load_starter_files(self.session, content), content
+                self.starter = await load_starter_files(self.session, content)
+                self._starter_source = content
             except storage.UNAVAILABLE:  # The student's own files must still open.
                 self.is_complete = False
                 return WorkspaceState()
@@ -264,7 +273,8 @@ class Workspace:
             self.folder.remove_empty_folders(saved.state.all_folders)
         if saved and (not saved.is_stored or working_copies.has_own_files(self.folder.path)):
             self.state = saved.state.advance(saved.state.files, self._next_dot(), saved.state.time)
-            self.is_durable, self._needs_checkpoint = False, not saved.is_stored
+            self.is_durable = False
+            self._needs_checkpoint = not saved.is_stored
 
     async def _save_locally(self, *, is_stored: bool) -> None:
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
@@ -274,7 +284,8 @@ class Workspace:
         if state is not self.state:
             self._needs_checkpoint |= state.files != self.state.files or not self.state.clock
             self._needs_checkpoint |= state.folders != self.state.folders
-            self.state, self.is_durable = state, False
+            self.state = state
+            self.is_durable = False
             await self._save_locally(is_stored=False)
 
     async def _record_changes(self) -> None:
@@ -332,7 +343,8 @@ class Workspace:
         new = sorted(self.listing.empty_folders - known.keys())[: MAX_FOLDERS - len(known)]
         folders = known | dict.fromkeys(new, dot)
         existing = await asyncio.to_thread(self.folder.existing_folders, folders)
-        deleted, self._folders_on_disk = self._folders_on_disk - existing, existing
+        deleted = self._folders_on_disk - existing
+        self._folders_on_disk = existing
         return {name: added for name, added in folders.items() if name not in deleted}
 
     async def _upload(self, entry: FileEntry, key: bytes) -> bytes | None:
@@ -346,7 +358,8 @@ class Workspace:
 
     async def _check_out(self, target: WorkspaceState, on_progress: Progress | None) -> None:
         """Make the folder match `target`. If this is interrupted, what was written counts as local edits."""
-        before, present = self.state.by_name, self.listing.files.keys() | self.listing.problems.keys()
+        before = self.state.by_name
+        present = self.listing.files.keys() | self.listing.problems.keys()
         hashes = {name: file.entry.sha256 for name, file in before.items() if name in present}
         changed = [
             file
@@ -358,7 +371,8 @@ class Workspace:
             self._on_disk.discard(name)
             await asyncio.to_thread(self.folder.remove, before[name].entry)
         await asyncio.to_thread(self.folder.remove_empty_folders, self.state.all_folders - target.all_folders)
-        done, total = 0, sum(file.entry.size for file in changed)
+        done = 0
+        total = sum(file.entry.size for file in changed)
         # New names first: a conflict copy must exist before its original is replaced.
         for file in sorted(changed, key=lambda file: file.entry.name in hashes):
             try:

@@ -44,12 +44,16 @@ class MediaDecoder:
     """Plays one file from memory. Construction blocks until the file is loaded, and paused at its start."""
 
     def __init__(self, data: bytes) -> None:
-        self._loop, self._timer = QEventLoop(), QTimer(singleShot=True, interval=MAX_WAIT_MS)
+        self._loop = QEventLoop()
+        self._timer = QTimer(singleShot=True, interval=MAX_WAIT_MS)
         self._timer.timeout.connect(self._loop.quit)
-        self._sink, self._audio, self._devices = QVideoSink(), QAudioOutput(), QMediaDevices()
+        self._sink = QVideoSink()
+        self._audio = QAudioOutput()
+        self._devices = QMediaDevices()
         self._sink.videoFrameChanged.connect(self._loop.quit, Qt.ConnectionType.QueuedConnection)
         self._devices.audioOutputsChanged.connect(self._use_default_device)
-        self._player, self._buffer = QMediaPlayer(), QBuffer()
+        self._player = QMediaPlayer()
+        self._buffer = QBuffer()
         self._player.setVideoSink(self._sink)
         self._use_default_device()
         self._size = QSize(MAX_FRAME_SIDE, MAX_FRAME_SIDE)
@@ -110,7 +114,8 @@ class MediaDecoder:
 
     def state(self) -> PlayerState:
         """Return the current state, with the picture if it differs from the one last returned."""
-        position, frame = self._player.position(), self._next_frame()
+        position = self._player.position()
+        frame = self._next_frame()
         if self._cues is not None:
             subtitle = "\n".join(cue.text for cue in self._cues if cue.start_ms <= position < cue.end_ms)
         else:

@@ -94,7 +94,8 @@ def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
         for name, value in values.items()
     )
     with tempfile.TemporaryDirectory(dir=parent, ignore_cleanup_errors=True) as folder:
-        source, profile = Path(folder, f"document.{package.format}"), Path(folder, "profile")
+        source = Path(folder, f"document.{package.format}")
+        profile = Path(folder, "profile")
         source.write_bytes(package.to_bytes())
         (profile / "user").mkdir(parents=True)
         (profile / "user" / "registrymodifications.xcu").write_text(

@@ -141,7 +141,8 @@ class OfficePackage:
         for element in list(elements):
             if kind and "".join(element.itertext()).strip():
                 self.hidden.add(kind)
-            parent, previous = element.getparent(), element.getprevious()
+            parent = element.getparent()
+            previous = element.getprevious()
             if parent is None:
                 continue
             if element.tail and previous is not None:

@@ -57,7 +57,8 @@ def paginate(text: str, printed_pages: Sequence[str]) -> list[str]:
     Text that is not found nearby stays on the current page.
     """
     keys = [_search_key(page) for page in printed_pages]
-    printed, ends = "".join(keys), list(accumulate(map(len, keys)))
+    printed = "".join(keys)
+    ends = list(accumulate(map(len, keys)))
     pages = [""] * len(keys)
     position = page = missed = 0
     for line in text.split("\n"):
@@ -70,7 +71,8 @@ def paginate(text: str, printed_pages: Sequence[str]) -> list[str]:
             if start < 0:
                 missed += 2 * len(key)
             else:
-                page, missed = bisect_right(ends, start), 0
+                page = bisect_right(ends, start)
+                missed = 0
                 position = start + len(key if printed.startswith(key, start) else anchor)
             pages[page] += piece
         pages[page] += "\n"

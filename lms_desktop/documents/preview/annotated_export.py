@@ -32,7 +32,10 @@ from lms_desktop.documents.typeset import (
 )
 from lms_desktop.wire import decode
 
-MARGIN_PT, PADDING_PT, PIN_RADIUS_PT, FONT_PT = 190, 8, 7, 9
+MARGIN_PT = 190
+PADDING_PT = 8
+PIN_RADIUS_PT = 7
+FONT_PT = 9
 MARGIN_COLOUR: Final = "#f4f5f7"
 IMAGE_PIXELS_PER_POINT: Final = 2
 
@@ -50,7 +53,8 @@ def export_annotated(file: OpenRequest, handler: Any, opened: OpenResult, reques
     if not opened.sizes:
         return b""
     data = file.data if isinstance(handler, PdfHandler) else _images_to_pdf(handler, opened.sizes)
-    original, output = pypdfium2.PdfDocument(data), PdfWriter(clone_from=load_pdf(data))
+    original = pypdfium2.PdfDocument(data)
+    output = PdfWriter(clone_from=load_pdf(data))
     overflow: list[str] = []
     for page in sorted({annotation.page for _, annotation in numbered if annotation.page < len(original)}):
         on_page = [entry for entry in numbered if entry[1].page == page]
@@ -110,7 +114,8 @@ class _PageDrawing:
 
 
 def _images_to_pdf(handler: Any, sizes: Sequence[tuple[float, float]]) -> bytes:
-    output, result = PdfWriter(), io.BytesIO()
+    output = PdfWriter()
+    result = io.BytesIO()
     for page, size in enumerate(sizes):
         width, height = (math.ceil(side * IMAGE_PIXELS_PER_POINT) for side in size)
         pixels = handler.handle(RenderRequest(page, width, height)).pixels
@@ -154,7 +159,9 @@ def _draw_margin(painter: QPainter, margin: QRectF, comments: Numbered) -> list[
     column = margin.adjusted(2 * PIN_RADIUS_PT + 1.5 * PADDING_PT, PADDING_PT, -PADDING_PT, 0)
     option = QTextOption()
     option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
-    fitting, overflow, needed = [], [], 0.0
+    fitting = []
+    overflow = []
+    needed = 0.0
     for number, annotation in comments:
         height = painter.boundingRect(column, _comment(annotation), option).height() + PADDING_PT
         if needed + height > column.height():
@@ -168,5 +175,6 @@ def _draw_margin(painter: QPainter, margin: QRectF, comments: Numbered) -> list[
         centre = QPointF(margin.left() + PADDING_PT + PIN_RADIUS_PT, top + PIN_RADIUS_PT - 1)
         draw_pin(painter, centre, PIN_RADIUS_PT, number, annotation.colour)
         painter.drawText(QRectF(column.left(), top, column.width(), height), _comment(annotation), option)
-        top, needed = top + height, needed - height
+        top = top + height
+        needed = needed - height
     return overflow

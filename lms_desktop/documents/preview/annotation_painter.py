@@ -18,8 +18,11 @@ from lms_desktop.documents.preview.pdf_annotations import (
 )
 from lms_desktop.documents.typeset import document_font, init_headless_qt
 
-NOTE_FONT_PT, NOTE_COLOUR, NOTE_BACKGROUND = 9.0, "#6b3500", "#fff3d6"
-MIN_FONT_PT, PADDING_PT = 3.0, 4.0
+NOTE_FONT_PT = 9.0
+NOTE_COLOUR = "#6b3500"
+NOTE_BACKGROUND = "#fff3d6"
+MIN_FONT_PT = 3.0
+PADDING_PT = 4.0
 MAX_ICON_PT = 12.0
 ARROW_LENGTH = 6  # in line widths
 

@@ -270,7 +270,8 @@ def _notebook_parts(notebook: dict[str, Any]) -> Iterator[RichTextPart]:
     extension = str(notebook["metadata"].get("language_info", {}).get("file_extension", ".py"))
     images = _EmbeddedImages()
     for cell in notebook["cells"]:
-        source, hidden = _join_lines(cell["source"]), hidden_cell_parts(cell)
+        source = _join_lines(cell["source"])
+        hidden = hidden_cell_parts(cell)
         if "source" in hidden:
             yield OmittedContent("hidden")
         elif cell["cell_type"] == "markdown":

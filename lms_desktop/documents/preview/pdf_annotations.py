@@ -17,7 +17,9 @@ from pypdfium2 import raw
 
 from lms_desktop.documents.preview.messages import Rect
 
-MAX_VERTICES, MAX_TEXT_CHARS, MAX_NOTES = 2_000, 10_000, 200
+MAX_VERTICES = 2_000
+MAX_TEXT_CHARS = 10_000
+MAX_NOTES = 200
 MAX_STROKES = 2_000
 DEFAULT_FONT_PT = 11.0
 _FONT_SIZE = re.compile(r"([\d.]+)\s+Tf")
@@ -174,7 +176,8 @@ def _read_annotation(handle: Any, transform: PageTransform) -> PdfAnnotation | N
     if kind in TEXT_SUBTYPES:
         text = contents or (_read_string(handle, b"Name") if lacks_appearance else "")
         style = _read_string(handle, b"DA")
-        size, text_colour = _FONT_SIZE.search(style), _COLOUR.search(style)
+        size = _FONT_SIZE.search(style)
+        text_colour = _COLOUR.search(style)
         return PdfAnnotation(
             kind,
             box,
@@ -206,7 +209,8 @@ def _read_annotation(handle: Any, transform: PageTransform) -> PdfAnnotation | N
 
 def _fit_ink_rect(handle: Any) -> None:
     """Resize an ink annotation's rectangle to its strokes, since PDFium clips them to it."""
-    xs, ys = [], []
+    xs = []
+    ys = []
     for number in range(min(raw.FPDFAnnot_GetInkListCount(handle), MAX_STROKES)):
         count = min(raw.FPDFAnnot_GetInkListPath(handle, number, None, 0), MAX_VERTICES)
         stroke = (raw.FS_POINTF * count)()

@@ -156,7 +156,8 @@ class PdfHandler:
         return text
 
     def _render(self, number: int, width: int, height: int) -> bytes:
-        page, annotations = self._load_page(number), self._page_annotations(number)
+        page = self._load_page(number)
+        annotations = self._page_annotations(number)
         has_margin = self._sizes[number][0] > page.get_width()
         page_width = round(width * page.get_width() / self._sizes[number][0])
         bitmap = pypdfium2.PdfBitmap.new_native(width, height, raw.FPDFBitmap_BGRx)
@@ -177,7 +178,9 @@ class PdfHandler:
         page = self._load_page(number)
         transform = PageTransform(page)
         links: list[tuple[Rect, int]] = []
-        position, link, rect = ctypes.c_int(), raw.FPDF_LINK(), raw.FS_RECTF()
+        position = ctypes.c_int()
+        link = raw.FPDF_LINK()
+        rect = raw.FS_RECTF()
         while len(links) < MAX_LINKS_PER_PAGE and raw.FPDFLink_Enumerate(page, position, link):
             target = raw.FPDFLink_GetDest(self._document, link)
             target_page = raw.FPDFDest_GetDestPageIndex(self._document, target) if target else -1

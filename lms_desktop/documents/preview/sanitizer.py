@@ -115,7 +115,8 @@ class _Sanitizer:
             tag = "div"
         is_kept = bool(_KEPT.fullmatch(tag))
         self._elements_left -= is_kept
-        caption, content = "", self._text(element.text, element)
+        caption = ""
+        content = self._text(element.text, element)
         for child in element:
             if child.tag == "caption":
                 caption += self._element(child)
@@ -175,7 +176,8 @@ class _Sanitizer:
 
     def _text(self, text: str | None, parent: Any) -> str:
         text = self._take(re.sub(r"[ \t\n]+", " ", text or ""))
-        output, position = "", 0
+        output = ""
+        position = 0
         for match in TEX.finditer(text) if self._find_tex and parent.tag != "code" else ():
             if self._elements_left <= 0:
                 break

@@ -47,7 +47,8 @@ def main(preload_suffix: str = "") -> int:
     if preload_suffix not in ("", ".pdf"):
         _open(OpenRequest(f"next{preload_suffix}", b"pass", {}))
     handler: Any = None
-    file, result = OpenRequest("", b"", {}), OpenResult()
+    file = OpenRequest("", b"", {})
+    result = OpenResult()
 
     def handle(request: PreviewRequest) -> Any:
         nonlocal handler, file, result

@@ -49,7 +49,10 @@ def font_name(handle: Any, index: int) -> str:
 
 def painted_glyphs(handle: Any, text: str) -> list[Glyph]:
     """Return the visible characters of a PDFium text page. `text` has one character per index."""
-    x, y, box, matrix = ctypes.c_double(), ctypes.c_double(), raw.FS_RECTF(), raw.FS_MATRIX()
+    x = ctypes.c_double()
+    y = ctypes.c_double()
+    box = raw.FS_RECTF()
+    matrix = raw.FS_MATRIX()
     glyphs: list[Glyph] = []
     is_formula = False
     for match in re.finditer(r"(\s*)(\S)", text.replace("\u200b", " ").rstrip()):

@@ -137,7 +137,8 @@ def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
             )
             width = _CHAR_WIDTH * row.first.size
             if is_monospace != was_monospace:  # align the character grid with the block's first line
-                origin, was_monospace = row.first.left % width, is_monospace
+                origin = row.first.left % width
+                was_monospace = is_monospace
             if is_table and not is_monospace:
                 formatted.append(Line(table_row(row.cells)))
             else:

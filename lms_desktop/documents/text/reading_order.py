@@ -29,7 +29,8 @@ class _Piece:
     below: list["_Piece"] = field(default_factory=list)
 
     def touches(self, other: "_Piece") -> bool:
-        first, second = self.glyphs[0], other.glyphs[0]
+        first = self.glyphs[0]
+        second = other.glyphs[0]
         size = max(first.size, second.size)
         return (
             abs(first.baseline - second.baseline) < _MAX_SHIFT * size
@@ -44,7 +45,8 @@ class _Piece:
 
     def has_gap_for(self, other: "_Piece") -> bool:
         """Return whether `other` is a formula, subscript or superscript that belongs in this line."""
-        first, second = self.glyphs[0], other.glyphs[0]
+        first = self.glyphs[0]
+        second = other.glyphs[0]
         is_late = second.index - len(second.space) > self.glyphs[-1].index + 1
         is_script = (
             is_late
@@ -78,7 +80,8 @@ def read_glyphs(text_page: Any, text: str) -> list[Glyph]:
             lines.append(piece)
     ordered = [piece for line in lines for piece in (line, *line.below)]
     for before, after in pairwise(ordered):
-        last, first = before.glyphs[-1], after.glyphs[0]
+        last = before.glyphs[-1]
+        first = after.glyphs[0]
         if first.index - len(first.space) != last.index + 1:  # they were not painted in this order
             shift = abs(before.glyphs[0].baseline - first.baseline)
             first.space = _space_between(last, first) if shift < _MAX_SHIFT * first.size else "\n"

@@ -61,7 +61,8 @@ def derive_plan_id(identity: str, title: str, key: str, part: int = 0) -> int:
 
 class _ModelBuilder:
     def __init__(self, package: Package, source: SourceCourse) -> None:
-        self._package, self._source = package, source
+        self._package = package
+        self._source = source
         self._entries = {entry.key: entry for entry in (*source.entries, *source.unlisted)}
         self._owners = {
             file: entry
@@ -76,7 +77,8 @@ class _ModelBuilder:
         self._images: dict[str, str] = {}
 
     def build(self) -> CourseModel:
-        source, entries = self._source, list(self._entries.values())
+        source = self._source
+        entries = list(self._entries.values())
         for entry in entries:
             self._check_files(entry)
             if self._package.is_truncated:
@@ -182,7 +184,8 @@ class _ModelBuilder:
                     about(file.name, _("Students could not see this image, so it was left out."))
                 )
                 return None
-            data, path = self._package.read(file.member), self._package.paths[file.member]
+            data = self._package.read(file.member)
+            path = self._package.paths[file.member]
             if image_suffix(data):
                 self._used.add(file.member)
         else:
@@ -303,4 +306,5 @@ def _promote_heading(label: SourceItem) -> None:
     first, _separator, rest = label.text.partition("\n\n")
     html = re.sub(r"</?(p|h[1-6]|strong|em|b|i|u)>", "", content_to_html(first)).strip()
     if html and "<" not in html and len(html) <= limits.MAX_TITLE_LENGTH:
-        label.title, label.text = unescape(html), rest
+        label.title = unescape(html)
+        label.text = rest

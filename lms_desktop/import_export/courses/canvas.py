@@ -89,10 +89,8 @@ def _read_coursework(entry: SourceItem, settings: Element, dropped: dict[str, ob
 
 
 def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> None:
-    types, grading = (
-        set(child_text(settings, "submission_types").split(",")),
-        child_text(settings, "grading_type"),
-    )
+    types = set(child_text(settings, "submission_types").split(","))
+    grading = child_text(settings, "grading_type")
     has_text = bool(types & {"online_text_entry", "online_url"})
     entry.set_assignment(
         0 if grading == "not_graded" else hundredths(settings, "points_possible"),
@@ -136,7 +134,8 @@ def _read_criterion(criterion: Element) -> SourceCriterion:
 
 
 def read_quiz(entry: SourceItem, meta: Element) -> None:
-    kind, policy = child_text(meta, "quiz_type"), child_text(meta, "scoring_policy", "keep_highest")
+    kind = child_text(meta, "quiz_type")
+    policy = child_text(meta, "scoring_policy", "keep_highest")
     settings = QuizSettings(
         practice=kind == "practice_quiz",
         attempts=integer(meta, "allowed_attempts", 1),
@@ -183,7 +182,8 @@ def read_scheme(
     def percent(name: str) -> int:
         return hundredths(late, name) if is_set(late, f"{name}_enabled") else 0
 
-    deduction, missing = percent("late_submission_deduction"), percent("missing_submission_deduction")
+    deduction = percent("late_submission_deduction")
+    missing = percent("missing_submission_deduction")
     is_hourly = child_text(late, "late_submission_interval") == "hour"
     key = child_text(settings, "grading_standard_identifier_ref")
     steps = json.loads(standards.xpath("string(*[@identifier = $key]/data)", key=key) or "[]")

@@ -55,7 +55,8 @@ def read_cartridge(package: Package) -> SourceCourse:
 
 class _CartridgeReader:
     def __init__(self, package: Package) -> None:
-        self._package, self._course = package, SourceCourse(package.title)
+        self._package = package
+        self._course = SourceCourse(package.title)
         self._folded = {_fold(name): name for name in (*package.rejected, *package.paths)}
         self._is_canvas = any(name.startswith(_CANVAS_FOLDERS) for name in package.paths)
         self._manifest = EMPTY
@@ -75,7 +76,8 @@ class _CartridgeReader:
         self._quizzes: dict[str, tuple[QuizGroup, ...]] = {}
 
     def read(self) -> SourceCourse:
-        course, settings = self._course, self._settings("course_settings")
+        course = self._course
+        settings = self._settings("course_settings")
         title = child_text(self._manifest, "metadata//general/title/*", course.title)
         course.title = child_text(settings, "title", title)
         course.identity = settings.get("identifier") or self._manifest.get("identifier", "")
@@ -84,7 +86,8 @@ class _CartridgeReader:
             bank = read_package_questions(
                 filter(self._may_hold_questions, self._package.paths), self._read_for_question
             )
-            course.questions, self._quizzes = bank.questions, bank.quizzes
+            course.questions = bank.questions
+            self._quizzes = bank.quizzes
         if len(modules := self._settings("module_meta", has_visibility=True)):
             self._read_modules(modules)
         else:
@@ -113,9 +116,11 @@ class _CartridgeReader:
     def _guess_resources(self) -> Iterator[Element]:
         """Recognise resources by Canvas's file names, when the manifest is lost."""
         for name in filter(str.isprintable, self._package.paths):
-            key, kind = name, "webcontent"
+            key = name
+            kind = "webcontent"
             if name.endswith(("/assessment_meta.xml", "/assignment_settings.xml", "/assignment.xml")):
-                key, kind = dirname(name), "assignment_xml" if name.endswith("/assignment.xml") else ""
+                key = dirname(name)
+                kind = "assignment_xml" if name.endswith("/assignment.xml") else ""
             elif name.startswith("wiki_content/"):
                 with reporting_errors(self._course.notes.append):
                     key = child_text(_page_settings(read_text(self._package, name)), "identifier", name)
@@ -260,7 +265,8 @@ class _CartridgeReader:
     def _read_unlisted(self, hides_pages: bool) -> None:
         dependencies = set(self._manifest.xpath("//dependency/@identifierref"))
         for key, resource in self._resources.items():
-            kind, members = resource.get("type", ""), self._members(resource)
+            kind = resource.get("type", "")
+            members = self._members(resource)
             if key in self._placed or key in dependencies or resource.find("variant") is not None:
                 continue
             if self._is_tool_setting(resource):
@@ -458,7 +464,8 @@ def _fold(name: str) -> str:
 
 def _key(element: Element) -> str:
     """Return an element's identifier, or its path if it has none of its own."""
-    key, tree = element.get("identifier"), element.getroottree()
+    key = element.get("identifier")
+    tree = element.getroottree()
     is_first = key and tree.find(f".//{element.tag}[@identifier='{escape(key)}']") is element
     return str(key if is_first else tree.getpath(element))
 

@@ -56,7 +56,8 @@ class CartridgeWriter:
     def documents(self) -> Iterator[tuple[str, bytes]]:
         """Yield (path, content) pairs, and fill in `report`."""
         model = self._model
-        root, section = _CC.item(identifier="root"), None
+        root = _CC.item(identifier="root")
+        section = None
         for item in model.items:
             self.report.append(replace(item, draft_reason="").with_notes(*self._limitations(item)).report_row)
             if item.kind is Kind.SECTION or section is None:
@@ -149,7 +150,8 @@ class CartridgeWriter:
 
     def _assignment(self, item: CourseItem) -> bytes:
         assert item.assignment is not None
-        make, points = _ASSIGNMENT, item.assignment.points
+        make = _ASSIGNMENT
+        points = item.assignment.points
         is_typed = item.assignment.submission_type is SubmissionType.TEXT
         files = [make.attachment(href=f"../{quote(file.path)}", role="Learner") for file in item.files]
         return _serialise(

@@ -207,7 +207,8 @@ def renumber_questions(
             if pool or not entry.items:
                 entries.append(replace(entry, items=pool))
         elif entry.item in ids:
-            key, points = ids[entry.item], source[entry.item].points if entry.points is None else entry.points
+            key = ids[entry.item]
+            points = source[entry.item].points if entry.points is None else entry.points
             entries.append(FixedQuestion(key, None if points == target[key].points else points))
     return replace(plan, entries=tuple(entries))
 

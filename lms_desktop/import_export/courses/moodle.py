@@ -122,10 +122,8 @@ class _MoodleReader:
             if component.startswith(("question", "qtype_")):
                 self._question_files[component, area, item, folder + name] = member
             elif name != "." and _STAFF_AREAS.fullmatch(f"{component}/{area}"):
-                key, path = (
-                    f"{context}/{component}/{area}/{item}",
-                    normalize("NFC", folder + name).lstrip("/"),
-                )
+                key = f"{context}/{component}/{area}/{item}"
+                path = normalize("NFC", folder + name).lstrip("/")
                 self._areas[key][path] = SourceFile(path, member, key)
 
     def _question_file(self, component: str, area: str, item: str, path: str) -> bytes | None:
@@ -156,7 +154,8 @@ class _MoodleReader:
             # The number is an item ID in some areas, and a revision in the others.
             areas = (f"{match[1]}{match[2]}{item}" for item in ((match[3] or "0").rstrip("/"), 0))
             other = next(filter(self._areas.__contains__, areas), "")
-            file, owner = self._areas.get(other, {}).get(url_path(match[4])), self._area_owners.get(other)
+            file = self._areas.get(other, {}).get(url_path(match[4]))
+            owner = self._area_owners.get(other)
             if file and other != area and (owner is None or owner.draft_reason):
                 if owner and owner.is_link_only:  # Its images were visible wherever they were embedded.
                     return file if file in owner.files else file._replace(is_hidden=True)
@@ -229,7 +228,8 @@ class _MoodleReader:
             if any(name.endswith((":view", ":read", ":viewdiscussion")) for name in denied):
                 entry.restrict()
             root = read_xml(self._package, f"{directory}/{module}.xml")
-            activity, prefix = root[0], f"{root.get('contextid')}/mod_{module}"
+            activity = root[0]
+            prefix = f"{root.get('contextid')}/mod_{module}"
             entry.title = plain_text(child_text(activity, "name")) or title
             self._add_text(entry, activity, "intro", f"{prefix}/intro/0")
             if entry.kind is Kind.OTHER:

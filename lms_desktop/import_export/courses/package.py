@@ -64,7 +64,8 @@ class Package:
         self.paths: dict[str, Path] = {}
         self.rejected: dict[str, str] = {}
         self.is_truncated = False
-        self._scratch, self._numbers = scratch, count()
+        self._scratch = scratch
+        self._numbers = count()
         self._max_bytes = self._bytes_left = max_bytes
         if source.is_dir():
             self._list(source)

@@ -35,7 +35,8 @@ _MAX_REJECTED_LISTED = 10
 
 def read_course(package: Package) -> CourseModel:
     """Read any kind of export. Raises `CourseFileError` if it has nothing to import or to report."""
-    notes, model = [], None
+    notes = []
+    model = None
     if package.is_truncated:
         notes.append(
             _("The archive is incomplete, so some content is missing. Download it again if you can.")

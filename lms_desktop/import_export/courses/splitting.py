@@ -46,7 +46,8 @@ def _split_block(block: str, max_bytes: int) -> Iterator[str]:
         return
     head = tail = ""
     if match := re.match(r"(`{3,20}).{0,50}\n|\|.{0,500}\n[-|: ]{3,500}\n|(<table>)", block):
-        head, tail = match[0], match[1] or ("</table>" if match[2] else "")
+        head = match[0]
+        tail = match[1] or ("</table>" if match[2] else "")
     body = block.removeprefix(head).rstrip("\n").removesuffix(tail)
     room = max_bytes - _size(head + tail) - 2
     pieces = (

@@ -18,7 +18,8 @@ _OPTION: Final = re.compile(r"\n[ \t]*([A-Z])[.)][ \t]")
 
 def read_aiken(text: str) -> Iterator[ConvertedItem]:
     lines: list[str] = []
-    start, has_options = 1, False
+    start = 1
+    has_options = False
     for number, line in enumerate([*text.split("\n"), None], 1):
         continues = line is not None and (
             not line.strip() or _OPTION.match(f"\n{line}") or AIKEN_ANSWER.match(line)
@@ -29,7 +30,8 @@ def read_aiken(text: str) -> Iterator[ConvertedItem]:
             yield convert_item(source_label(lines[0], start), partial(_read_question, "\n".join(lines)))
             lines = []
         if not lines:
-            start, has_options = number, False
+            start = number
+            has_options = False
         if line is not None and (lines or line.strip()):
             has_options |= bool(lines and _OPTION.match(f"\n{line}"))
             lines.append(line.rstrip())
@@ -39,7 +41,8 @@ def _read_question(source: str, texts: TextImporter) -> QuizItem:
     if (answer := AIKEN_ANSWER.search(source)) is None:
         raise InvalidItemError(_("The question has no ANSWER line"), hint=_("Add one below the options."))
     text, *parts = _OPTION.split(source[: answer.start()])
-    letters, key = "".join(parts[::2]), answer[1].strip().upper()
+    letters = "".join(parts[::2])
+    key = answer[1].strip().upper()
     if not "ABCDEFGHIJKLMNOPQRSTUVWXYZ".startswith(letters):
         raise InvalidItemError(
             _("The options are not lettered in order"), hint=_("Check for a missing option or ANSWER line.")

@@ -50,7 +50,8 @@ _GAP: Final = re.compile(r"\{([^{}]*)\}")
 
 def read_gift(text: str, find_file: FileFinder) -> Iterator[ConvertedItem]:
     lines: list[str] = []
-    category, start = "", 1
+    category = ""
+    start = 1
     for number, line in enumerate([*text.split("\n"), ""], 1):
         if lines and (not line.strip() or (re.search(r"(?<!\\)\}$", lines[-1]) and _HEADING.match(line))):
             yield convert_item(
@@ -65,11 +66,13 @@ def read_gift(text: str, find_file: FileFinder) -> Iterator[ConvertedItem]:
 
 
 def _read_question(source: str, category: str, texts: TextImporter) -> QuizItem:
-    source, name = re.sub(r"\\([\\:#={}~n])", lambda match: _PARKED[match[1]], source.strip()), ""
+    source = re.sub(r"\\([\\:#={}~n])", lambda match: _PARKED[match[1]], source.strip())
+    name = ""
     if re.search(rf"{_PARKED['n']}(eq|abla|otin)\b", source):
         texts.notes.append(_("In GIFT, \\n is a line break. Check the formulas."))
     if title := re.match(r"::(.*?)::", source, re.DOTALL):
-        name, source = title[1].translate(_RESTORED), source[title.end() :]
+        name = title[1].translate(_RESTORED)
+        source = source[title.end() :]
     parser = _GiftParser(texts, source)
     text, body = parser.question(source)
     if isinstance(body, TextOnly):
@@ -91,7 +94,8 @@ class _GiftParser:
 
     def question(self, source: str) -> tuple[str, AnyBody]:
         parts = _GAP.split(source)
-        around, gaps = parts[::2], parts[1::2]
+        around = parts[::2]
+        gaps = parts[1::2]
         if gaps and len(CLOZE.findall(source)) == len(gaps):
             return read_cloze(source.translate(_RESTORED), self._texts)
         if re.search(r"[{}]", "".join(around)) or (
@@ -106,7 +110,8 @@ class _GiftParser:
             return source, TextOnly()
         if len(gaps) == 1:
             return "_____".join(around) if around[1].strip() else around[0], self._body(gaps[0])
-        text, blanks = around[0], []
+        text = around[0]
+        blanks = []
         for body, after in zip(map(self._body, gaps), around[1:], strict=True):
             if not isinstance(body, ShortAnswer | Numeric | SingleChoice):
                 raise unsupported(f"{_(FillInBlanks.LABEL)} + {_(body.LABEL)}")

@@ -74,7 +74,8 @@ def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQues
     for key, category in categories.items():
         for entry in category.xpath("questions/question | */question_bank_entry[.//question]"):
             versions = entry.xpath("descendant-or-self::question[parent::questions]")
-            question, ids = max(versions, key=_version_rank), [version.get("id", "") for version in versions]
+            question = max(versions, key=_version_rank)
+            ids = [version.get("id", "") for version in versions]
             ids += [f"entry:{entry.get('id')}"] * (entry is not question)
             if child_text(question, "qtype") == "random":
                 bank.random.update(dict.fromkeys(ids, key))
@@ -93,7 +94,8 @@ def read_backup_questions(xml: bytes, find_file: BackupFileFinder) -> BackupQues
 def _category_path(key: str, categories: Mapping[str, Element]) -> str:
     names: dict[str, str] = {}
     while key in categories and key not in names:
-        name, parent = child_text(categories[key], "name"), child_text(categories[key], "parent", "0")
+        name = child_text(categories[key], "name")
+        parent = child_text(categories[key], "parent", "0")
         names[key] = "" if (name, parent) == ("top", "0") else name.replace("/", "\N{DIVISION SLASH}")
         key = parent
     return normalise_category("/".join(reversed(names.values())))
@@ -106,9 +108,11 @@ def _version_rank(question: Element) -> tuple[bool, float]:
 
 def _read(question: Element, sources: Mapping[str, str], category: str, texts: TextImporter) -> QuizItem:
     require_well_formed(question)
-    kind, key = child_text(question, "qtype"), question.get("id")
+    kind = child_text(question, "qtype")
+    key = question.get("id")
     if kind == "multianswer":
-        blanks, stem = child_text(question, ".//sequence").split(","), question.find("questiontext")
+        blanks = child_text(question, ".//sequence").split(",")
+        stem = question.find("questiontext")
         stem.text = re.sub(r"\{#(\d+)\}", lambda match: sources[blanks[int(match[1]) - 1]], stem.text)
     output = etree.Element("question", type=kind)
     _add(_add(output, "name"), "text", child_text(question, "name"))
@@ -135,9 +139,11 @@ def _read(question: Element, sources: Mapping[str, str], category: str, texts: T
 
 
 def _add_answer(question: Element, answer: Element, output: Element) -> None:
-    kind, key = output.get("type"), answer.get("id")
+    kind = output.get("type")
+    key = answer.get("id")
     if kind in ("gapselect", "ddwtos"):  # The feedback column holds the group, possibly as a PHP object.
-        option, group = _add(output, "selectoption"), child_text(answer, "feedback")
+        option = _add(output, "selectoption")
+        group = child_text(answer, "feedback")
         _add(option, "text", child_text(answer, "answertext"))
         _add(option, "group", re.sub(r'^.*"draggroup";(?:i:|s:\d+:")(\d+).*', r"\1", group))
         return

@@ -43,7 +43,8 @@ class MoodleExport:
     """Builds one file. `report` lists the questions that differ in it or were left out."""
 
     def __init__(self) -> None:
-        self._root, self._category = etree.Element("quiz"), ""
+        self._root = etree.Element("quiz")
+        self._category = ""
         self.report: list[ConvertedItem] = []
 
     def add(self, items: Iterable[QuizItem]) -> None:
@@ -93,7 +94,8 @@ def _escape_cloze(html: str) -> str:
 
 class _MoodleWriter:
     def __init__(self, item: QuizItem) -> None:
-        self._item, self._question = item, etree.Element("question")
+        self._item = item
+        self._question = etree.Element("question")
         self.notes: list[str] = []
 
     def write(self) -> Element:

@@ -75,14 +75,18 @@ def read_moodle_question(question: Element, category: str, texts: TextImporter) 
 
 class _MoodleParser:
     def __init__(self, question: Element, texts: TextImporter) -> None:
-        self._question, self._texts, self._find_in_package = question, texts, texts.find_file
+        self._question = question
+        self._texts = texts
+        self._find_in_package = texts.find_file
         self._stem = self._owner = question.find("questiontext")
         self._format = question.xpath("string(questiontext/@format)")
         texts.find_file = self._find_file
 
     def item(self) -> QuizItem:
-        question, source = self._question, _source(self._stem)
-        kind, points = question.get("type", ""), exact_number(child_text(question, "defaultgrade", "1"))
+        question = self._question
+        source = _source(self._stem)
+        kind = question.get("type", "")
+        points = exact_number(child_text(question, "defaultgrade", "1"))
         body: AnyBody
         if kind in ("cloze", "multianswer"):
             source, body = read_cloze(source, self._texts)

@@ -451,7 +451,8 @@ def _range(test: Element) -> NumericAnswer:
     """Return the range that a comparison, together with its opposite, describes."""
     require_unambiguous(child_text(test, "."))
     if test.tag == "varequal":
-        value, margin = exact_number(test.text or ""), exact_number(test.get("margin") or "0")
+        value = exact_number(test.text or "")
+        margin = exact_number(test.get("margin") or "0")
         if test.get("precisiontype") and not test.xpath("..//varlte | ..//varlt"):
             return _precision_range(test, value)
         return margin_answer(value, margin, is_relative=test.get("margintype") == "percent")
@@ -472,10 +473,8 @@ def _html(element: Element, replacements: dict[Element, str] | None = None) -> s
         if replacements and child in replacements:
             parts.append(replacements[child])
         elif child.tag in ("mattext", "matemtext", "mat_formattedtext"):
-            text, media_type = (
-                inner_html(child, is_escaped=True),
-                child.get("texttype", child.get("type", "")).lower(),
-            )
+            text = inner_html(child, is_escaped=True)
+            media_type = child.get("texttype", child.get("type", "")).lower()
             parts.append(
                 text
                 if "html" in media_type or len(child)

@@ -47,7 +47,8 @@ def read_qti21_item(item: Element, texts: TextImporter) -> QuizItem:
 
 class _Qti21Parser:
     def __init__(self, item: Element, texts: TextImporter) -> None:
-        self._item, self._texts = item, texts
+        self._item = item
+        self._texts = texts
         self._processor = Qti21Processor(item)
         self._feedback = [
             (dict(element.attrib), self._take(element))

@@ -71,7 +71,8 @@ class Interaction:
     def probes(self) -> list[Selection]:
         """Return responses on both sides of every boundary, the likeliest correct one first."""
         if self.kind == "multiple":
-            options, correct = tuple(self.options), set(self.correct)
+            options = tuple(self.options)
+            correct = set(self.correct)
             return [
                 self.correct,
                 *((option,) for option in options),
@@ -217,7 +218,8 @@ class _Prober:
         shares = [
             (self._weight(index) / self.total).limit_denominator(400) for index in range(len(self._best))
         ]
-        scale, blanks = math.lcm(*(share.denominator for share in shares)), []
+        scale = math.lcm(*(share.denominator for share in shares))
+        blanks = []
         for index, share in enumerate(shares):
             if isinstance(body := self.body(index), MultipleChoice):
                 raise unsupported(f"{_(FillInBlanks.LABEL)} + {_(body.LABEL)}")
@@ -227,7 +229,8 @@ class _Prober:
     def verify(self, body: AnyBody, texts: TextImporter) -> None:
         for case in self._cases:
             values = tuple(map(Interaction.value, self._interactions, case))
-            ours, theirs = body.evaluate(Response(0, values)).fraction or 0, self._run(case)[0] / self.total
+            ours = body.evaluate(Response(0, values)).fraction or 0
+            theirs = self._run(case)[0] / self.total
             if theirs < -_EPSILON and ours == 0:
                 texts.notes.append(_("Wrong answers earn zero instead of negative points."))
             elif abs(ours - theirs) > _EPSILON:

@@ -19,7 +19,9 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import BackupInfo, BackupProgress, BackupState, CompletedBackup
 
-BACKUP, CHECK, LIST = "backup", "check", "list"
+BACKUP = "backup"
+CHECK = "check"
+LIST = "list"
 _log = logging.getLogger(__name__)
 
 
@@ -103,7 +105,9 @@ class BackupScheduler:
         Raises:
             NodeError: They are invalid or cannot be saved.
         """
-        folder, hour, keep = request.folder, request.hour, request.keep
+        folder = request.folder
+        hour = request.hour
+        keep = request.keep
         if (
             len(folder) > plans.MAX_FOLDER_LENGTH
             or hour not in plans.VALID_HOURS

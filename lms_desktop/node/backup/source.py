@@ -157,18 +157,23 @@ class LedgerSource:
 
     def entries(self) -> Iterator[bytes]:
         """Yield the contents of the log parts. All but the last are identical in every backup."""
-        first, batch, size = 1, list[BackedUpEntry](), 0
+        first = 1
+        batch = list[BackedUpEntry]()
+        size = 0
         for entry in self._rows():
             batch.append(entry)
             size += len(entry.payload)
             if size >= TARGET_PART_BYTES or len(batch) == MAX_ENTRIES_PER_PART:
                 yield encode(BackedUpEntries(first, tuple(batch)))
-                first, batch, size = first + len(batch), [], 0
+                first = first + len(batch)
+                batch = []
+                size = 0
         if batch:
             yield encode(BackedUpEntries(first, tuple(batch)))
 
     def _rows(self) -> Iterator[BackedUpEntry]:
-        done, last = 0, self.header.index
+        done = 0
+        last = self.header.index
         while done < last:
             try:
                 entries = self._log.entries(done + 1, min(last, done + READ_ROWS) + 1, TARGET_PART_BYTES)

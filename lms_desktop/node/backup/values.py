@@ -44,7 +44,8 @@ class ValueSnapshot:
                     size += len(raw)
                 if size >= MAX_BATCH_BYTES or len(batch) == MAX_BATCH_VALUES:
                     self._sizes.append(self._file.write(encode(batch)))
-                    batch, size = [], 0
+                    batch = []
+                    size = 0
         except sqlite3.Error:
             self.unreadable += 1
         if batch:

@@ -57,7 +57,8 @@ class BlobCache:
         self._policy = policy
         self._capacity = 0  # bytes that the store has or may still take
         self._fixed_bytes = 0  # bytes that the latest pass could not have evicted
-        self._evicting, self._verifying = asyncio.Lock(), asyncio.Semaphore(2)
+        self._evicting = asyncio.Lock()
+        self._verifying = asyncio.Semaphore(2)
         self._task: asyncio.Task[None] | None = None
         self.is_disk_low = False
         self.skipped_count = 0
@@ -75,7 +76,8 @@ class BlobCache:
 
     def wanted(self) -> list[bytes]:
         """Return the manifest hashes of the course files that fit in the budget, most useful first."""
-        wanted, remaining = [], self._budget * LOW_WATERMARK
+        wanted = []
+        remaining = self._budget * LOW_WATERMARK
         sizes = self._policy.course_files()
         for digest, size in sizes.items():
             if size <= remaining:
@@ -143,7 +145,8 @@ class BlobCache:
             self.is_disk_low = self._store.disk_free_bytes() < LOW_DISK_BYTES
 
     async def _run(self) -> None:
-        timeouts, retry_at = self._transport.timeouts, 0.0
+        timeouts = self._transport.timeouts
+        retry_at = 0.0
         while True:
             await asyncio.sleep(timeouts.blob_cache_interval_s)
             try:

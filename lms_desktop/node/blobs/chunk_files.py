@@ -86,7 +86,8 @@ class ChunkFiles:
 
     def write(self, digest: bytes, data: bytes, now: int) -> None:
         """Store a chunk durably, replacing any corrupt copy."""
-        path, temporary = chunk_path(self._folder, digest), self._temp_folder / secrets.token_hex(8)
+        path = chunk_path(self._folder, digest)
+        temporary = self._temp_folder / secrets.token_hex(8)
         _create_folder(self._temp_folder)
         try:
             with temporary.open("xb") as file:

@@ -31,7 +31,8 @@ class RecentlyUsed:
 
     async def add(self, ids: Sequence[int]) -> None:
         """Record that these IDs are in use now."""
-        before, used = self._days, dict.fromkeys(ids, self._today())
+        before = self._days
+        used = dict.fromkeys(ids, self._today())
         self._days = dict(list((used | before | used).items())[:MAX_IDS])
         if self._days != before:
             async with self._saving:

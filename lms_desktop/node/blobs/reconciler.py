@@ -124,7 +124,8 @@ class BlobReconciler:
 
     def rescan(self) -> None:
         """Forget what is required and stored. Call this after an eviction or a change of role."""
-        self._must_rescan, self._scanned_at = True, (-1, 0)
+        self._must_rescan = True
+        self._scanned_at = (-1, 0)
 
     def discard(self, digests: Collection[bytes]) -> None:
         """Stop tracking the blobs with these manifest hashes."""
@@ -222,7 +223,8 @@ class BlobReconciler:
         """Mark the blobs that are already on disk as complete, without starting a transfer for each."""
         unchecked = [digest for digest, blob in self._missing.items() if not blob.is_looked_up]
         for start in range(0, len(unchecked), CHECK_BATCH_SIZE):
-            batch, loss_count = unchecked[start : start + CHECK_BATCH_SIZE], self._store.loss_count
+            batch = unchecked[start : start + CHECK_BATCH_SIZE]
+            loss_count = self._store.loss_count
             stored = await asyncio.to_thread(self._store.complete_blobs, batch)
             for digest in self._missing.keys() & batch:
                 if digest in stored and loss_count == self._store.loss_count:
@@ -236,8 +238,10 @@ class BlobReconciler:
 
     def _start_queues(self) -> None:
         """Give each idle queue a batch. A peer that comes online ends every backoff."""
-        now, online = time.monotonic(), set(self._sources())
-        has_new_peer, self._online = not online <= self._online, online
+        now = time.monotonic()
+        online = set(self._sources())
+        has_new_peer = not online <= self._online
+        self._online = online
         cutoff = now - OVERDUE_AFTER_INTERVALS * self._timeouts.blob_retry_interval_s
         for blob in self._missing.values():
             blob.is_overdue = blob.first_failed_at <= cutoff

@@ -302,12 +302,15 @@ class BlobStore:
         return chunks
 
     def _put(self, digest: bytes, data: bytes, *, essential: bool) -> None:
-        size, now = len(data), int(self._now())
+        size = len(data)
+        now = int(self._now())
         tier: SmallObjects | ChunkFiles
         if size <= MAX_SMALL_BYTES:
-            tier, share = self._small, SMALL_RESERVE_SHARE
+            tier = self._small
+            share = SMALL_RESERVE_SHARE
         else:
-            tier, share = self._files, ESSENTIAL_RESERVE_SHARE if essential else 1
+            tier = self._files
+            share = ESSENTIAL_RESERVE_SHARE if essential else 1
         with self._reporting_errors(size):
             if not tier.touch(digest, data, now):
                 with self._allocating(size, int(self._reserve * share)):

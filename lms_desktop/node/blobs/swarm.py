@@ -233,7 +233,8 @@ class _Download:
         self._update_progress(manifest)
         downloads: set[asyncio.Task[None]] = set()
         bitmap_requests: set[asyncio.Task[None]] = set()
-        refreshed_at, progressed_at = -BITMAP_REFRESH_S, time.monotonic()
+        refreshed_at = -BITMAP_REFRESH_S
+        progressed_at = time.monotonic()
         try:
             while self._missing:
                 now = time.monotonic()

@@ -13,9 +13,13 @@ from lms_desktop.protocol.consensus import Entry
 READ_AHEAD_ENTRIES: Final = 2048
 """How far signature verification may run ahead of the applied index."""
 READ_AHEAD_BYTES: Final = 8 << 20
-CHUNK_ENTRIES, CHUNK_BYTES, CHUNKS_PER_BATCH = 256, 1 << 20, 2
+CHUNK_ENTRIES = 256
+CHUNK_BYTES = 1 << 20
+CHUNKS_PER_BATCH = 2
 """The limits of one log read, and the number of reads per batch."""
-INITIAL_BATCH_SIZE, MIN_BATCH_SIZE, MAX_BATCH_SIZE = 64, 32, 512
+INITIAL_BATCH_SIZE = 64
+MIN_BATCH_SIZE = 32
+MAX_BATCH_SIZE = 512
 TARGET_BATCH_S: Final = 0.02
 """The time budget for applying one batch, which keeps a node responsive while it catches up."""
 

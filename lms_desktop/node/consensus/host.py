@@ -143,8 +143,10 @@ class RaftHost:
         self._apply_retry_timer: asyncio.TimerHandle | None = None
         self._committed = asyncio.Event()
         self._unwritten: Update | None = None
-        self._on_applied, self._on_role_change = Listeners(), Listeners()
-        self._on_segments_needed, self._on_read_index = Listeners(), Listeners()
+        self._on_applied = Listeners()
+        self._on_role_change = Listeners()
+        self._on_segments_needed = Listeners()
+        self._on_read_index = Listeners()
         self.leadership = LeaderTracker(self.raft, clock, self._on_role_change, self.timeouts)
         self.alarms = AlarmRegistry()
         self.health = NodeHealth(ClockMonitor(clock, server.machine), ledger, self.alarms)
@@ -321,7 +323,8 @@ class RaftHost:
     def _receive(self, sender: Sender, message: Message) -> None:
         if self._unwritten is not None:
             return
-        machine, utc_ms = sender.machine, self.clock.utc_ms()
+        machine = sender.machine
+        utc_ms = self.clock.utc_ms()
         if isinstance(message, _LEADER_OR_CANDIDATE_MESSAGES) and not may_lead(
             self.raft, self.ledger, machine
         ):
@@ -391,9 +394,11 @@ class RaftHost:
         self._is_scheduled = False
         if self._unwritten is not None:
             return
-        events, self._events = [*self._events, *self.health.poll_events(self.raft, self.voters)], []
+        events = [*self._events, *self.health.poll_events(self.raft, self.voters)]
+        self._events = []
         if self._proposals:
-            proposals, self._proposals = self._proposals, []
+            proposals = self._proposals
+            self._proposals = []
             timestamp = self._timestamp()
             events.append(Propose([(EntryType.COMMAND, timestamp, payload) for payload, _ in proposals]))
             self._pending.add_request([on_done for _, on_done in proposals])
@@ -459,7 +464,8 @@ class RaftHost:
 
     def _apply(self) -> None:
         """Apply one batch of committed entries and report the outcomes."""
-        applied, commit = self.ledger.applied, self.raft.commit_index
+        applied = self.ledger.applied
+        commit = self.raft.commit_index
         if applied >= commit or not self.health.can_apply:
             return
         started_at = self._loop.time()
@@ -515,7 +521,8 @@ class RaftHost:
 
     def _flush_applied(self) -> None:
         """Commit applied state that no later batch has made durable."""
-        fired_timer, self._flush_timer = self._flush_timer, None
+        fired_timer = self._flush_timer
+        self._flush_timer = None
         if fired_timer is not None and self._flush_at is not None and self._flush_at > fired_timer.when():
             self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
         elif self._flush_at is not None and self._unwritten is None:

@@ -118,7 +118,8 @@ class ProposalRouter:
             if batch and (size + len(payload) > BATCH_BYTES or len(batch) >= MAX_FORWARDED_COMMANDS):
                 if not self._transport.send(leader, ForwardedCommands(tuple(batch))):
                     return False
-                batch, size = [], 0
+                batch = []
+                size = 0
             batch.append(payload)
             size += len(payload)
         return not batch or self._transport.send(leader, ForwardedCommands(tuple(batch)))

@@ -385,13 +385,15 @@ class ClockMonitor:
 
     def record_peer_time(self, machine: int, utc_ms: int, voters: Sequence[int], cluster_time: int) -> bool:
         """Update the skew from a peer's reported time. Return whether `is_in_sync` changed."""
-        now, local_utc_ms = self._clock.monotonic_ms(), self._clock.utc_ms()
+        now = self._clock.monotonic_ms()
+        local_utc_ms = self._clock.utc_ms()
         self._offsets.record(machine, utc_ms, local_utc_ms, now)
         if machine in voters:
             self._voter_epochs[machine] = utc_ms - now
         self.has_voter_sample = self.has_voter_sample or machine in voters
         self.skew_ms = self._offsets.skew_ms(voters, self._machine, now, cluster_time - local_utc_ms)
-        was_in_sync, self.is_in_sync = self.is_in_sync, self.skew_ms <= MAX_CLOCK_SKEW_MS
+        was_in_sync = self.is_in_sync
+        self.is_in_sync = self.skew_ms <= MAX_CLOCK_SKEW_MS
         ahead = self._offsets.median_offset_ms(voters, self._machine, now)
         self.cluster_offset_ms = round(ahead / 60_000) * 60_000
         if len(voters) < 3 or self._offsets.has_median(voters, self._machine, now):
@@ -403,7 +405,8 @@ class ClockMonitor:
 
         The offset is dropped if the local clock has been set since.
         """
-        now, (offset, origin) = self._clock.utc_ms(), self._last_median
+        now = self._clock.utc_ms()
+        (offset, origin) = self._last_median
         return offset if abs(now - self._clock.monotonic_ms() - origin) < 30_000 else 0
 
     def time_of(self, voter: int | None) -> int | None:
@@ -418,7 +421,8 @@ class ClockMonitor:
         A majority of voters must agree on the time, and this computer must have had time to synchronise its
         clock. The payload says how many milliseconds the local clock was set back during this boot, or 0.
         """
-        now, uptime_ms = self._clock.utc_ms(), self._clock.monotonic_ms()
+        now = self._clock.utc_ms()
+        uptime_ms = self._clock.monotonic_ms()
         if cluster_time <= now + MAX_FUTURE_MS:
             self._wall_offset_ms = now - uptime_ms
         elif (

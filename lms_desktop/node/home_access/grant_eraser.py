@@ -23,7 +23,8 @@ class GrantEraser:
 
     def tick(self) -> None:
         """Purge the grants that have ended, if a purge is due. Call once a second."""
-        host, me = self._host, self._me
+        host = self._host
+        me = self._me
         if not host.is_leader or time.monotonic() < self._not_before:
             return
         entries = ended_grant_entries(host.ledger.db, host.ledger.timestamp)

@@ -106,7 +106,8 @@ class PairingService:
 
     async def _commit(self, grant: Envelope) -> None:
         """Propose the grant directly. In the outbox, it could commit long after the browser had given up."""
-        timeouts, retry_at = self._host.timeouts, self._now()
+        timeouts = self._host.timeouts
+        retry_at = self._now()
         deadline = retry_at + timeouts.pairing_timeout_s
         while (outcome := self._host.ledger.outcome(grant.author, grant.client_session, grant.seq)) is None:
             if self._now() >= deadline:

@@ -64,7 +64,10 @@ class ValueRepair:
         replicas: Callable[[], Sequence[int]],
         copy: Callable[[LatestValue, ValueTimes, int], Awaitable[bool]],
     ) -> None:
-        self._host, self._store, self._replicas, self._copy = host, store, replicas, copy
+        self._host = host
+        self._store = store
+        self._replicas = replicas
+        self._copy = copy
         self._peers: dict[int, _Peer] = {}
         self._has_compared = False
 
@@ -141,7 +144,9 @@ class ValueRepair:
 
     async def _follow_feed(self, machine: int, peer: _Peer) -> bool:
         if peer.local_run != self._store.run:
-            peer.local_run, peer.cursor, peer.is_compared = self._store.run, (0, 0), False
+            peer.local_run = self._store.run
+            peer.cursor = (0, 0)
+            peer.is_compared = False
         for _page in range(MAX_PAGES_PER_ROUND):
             if len(peer.missing) >= MAX_MISSING:
                 break
@@ -159,7 +164,9 @@ class ValueRepair:
         peer.missing |= dict.fromkeys(keys)
         while keys:
             copies = await self._host.transport.request(machine, FetchValues(tuple(keys)), REQUEST_TIMEOUT_S)
-            now, answered, keys = self._host.clock.utc_ms(), keys[: len(copies)], keys[len(copies) :]
+            now = self._host.clock.utc_ms()
+            answered = keys[: len(copies)]
+            keys = keys[len(copies) :]
             values = [(LatestValue.parse(raw), ages.before(now)) for raw, ages in filter(None, copies)]
             results = await asyncio.gather(*(self._copy(value, times, machine) for value, times in values))
             failed = {

@@ -66,7 +66,8 @@ class ValueReplicator:
 
     def replicas(self) -> list[int]:
         """Return the preference list: voters, other storage nodes, other members, then the newest guests."""
-        ledger, voters = self._host.ledger, self._host.voters
+        ledger = self._host.ledger
+        voters = self._host.voters
         if self._membership != (ledger.machines_version, voters):
             self._membership = ledger.machines_version, voters
             active = [record for record in ledger.machines() if record.active]

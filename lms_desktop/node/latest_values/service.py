@@ -137,7 +137,8 @@ class LatestValueService:
         await self._replicator.close()
 
     def _list_replicas(self, request: ListValueReplicas) -> tuple[tuple[int, bool], ...]:
-        host, replicas = self._host, self._replicator.replicas()
+        host = self._host
+        replicas = self._replicator.replicas()
         if not request.thorough:
             replicas = list(filter(host.transport.is_online, replicas)) or replicas
         return tuple((machine, host.ledger.is_storage_node(machine)) for machine in {host.machine, *replicas})
@@ -163,7 +164,8 @@ class LatestValueService:
 
     async def _accept(self, value: LatestValue, source: int, age_ms: int = 0) -> PutStatus:
         times = ValueTimes(age_ms, 0).before(self._host.clock.utc_ms())
-        db, is_local = self._host.ledger.db, source == self._host.machine
+        db = self._host.ledger.db
+        is_local = source == self._host.machine
         public_key = active_signing_key(db, value.author)
         if public_key is None:
             return PutStatus.BAD_SIGNATURE
@@ -211,7 +213,8 @@ class LatestValueService:
         """Wait briefly for a value's blobs. One download per author continues in the background."""
         blobs, task = self._downloads.get(value.author, ((), None))
         if task is None or (task.done() and blobs != value.blobs):
-            blobs, task = value.blobs, asyncio.create_task(self._download(value, source))
+            blobs = value.blobs
+            task = asyncio.create_task(self._download(value, source))
             self._downloads[value.author] = blobs, task
         await asyncio.wait({task}, timeout=BLOB_WAIT_S)
         if not task.done() or blobs != value.blobs:
@@ -253,7 +256,8 @@ class LatestValueService:
                     await self._purged.wait()
 
     async def _sweep(self) -> None:
-        db, contents = self._host.ledger.db, self._store.contents() or []
+        db = self._host.ledger.db
+        contents = self._store.contents() or []
         erased_at = {author: last_erasure_time(db, author) for author in {info.author for info in contents}}
         erased = [info for info in contents if info.log_time < erased_at[info.author]]
         now = self._host.clock.utc_ms()

@@ -243,7 +243,8 @@ class ValueStore:
 
     async def _flush(self) -> None:
         while self._queue:
-            batch, self._queue = self._queue, []
+            batch = self._queue
+            self._queue = []
             try:
                 statuses = await self._run(self._write, batch)
             except (sqlite3.Error, OSError) as error:
@@ -278,7 +279,9 @@ class ValueStore:
     # The remaining methods run on the worker thread.
 
     def _load(self) -> sqlite3.Connection:
-        self._by_author, self._feed, self._total_bytes = {}, {}, 0
+        self._by_author = {}
+        self._feed = {}
+        self._total_bytes = 0
         finish_salvage(self._path)
         self._path.touch(0o600)
         db = sqlite3.connect(self._path)
@@ -367,7 +370,8 @@ class ValueStore:
                 self._set_times(db, other, replace(other.times, followed=latest.times.received))
 
     def _changes(self, after: ChangeCursor) -> ValueChanges:
-        seen, now = after[1] if after[0] == self.run else 0, self._now_ms()
+        seen = after[1] if after[0] == self.run else 0
+        now = self._now_ms()
         keys = list(takewhile(lambda key: self._feed[key] > seen, reversed(self._feed)))[::-1]
         page = [self._by_author[key[2]][key] for key in keys[:MAX_BATCH_VALUES]]
         return ValueChanges(
@@ -378,7 +382,8 @@ class ValueStore:
 
     def _fetch(self, db: sqlite3.Connection, keys: Sequence[ValueKey]) -> tuple[TimedValue | None, ...]:
         values: list[TimedValue | None] = []
-        size, now = 0, self._now_ms()
+        size = 0
+        now = self._now_ms()
         for key in keys:
             if size >= MAX_BATCH_BYTES:
                 break
@@ -396,7 +401,8 @@ class ValueStore:
             (request.topic, request.subject, request.author, *request.after),
         )
         values: list[TimedValue] = []
-        size, now = 0, self._now_ms()
+        size = 0
+        now = self._now_ms()
         for raw, times in rows:
             if size >= MAX_BATCH_BYTES or len(values) == MAX_BATCH_VALUES:
                 return ValuePage(tuple(values), has_more=True)

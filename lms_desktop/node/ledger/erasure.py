@@ -125,7 +125,9 @@ class LogHistory:
         return None if position is None else position[0]
 
     def erased_forms(self, entries: Collection[int]) -> Mapping[int, tuple[int, bytes]]:
-        self._erased_payloads, self._manifests, self._unerased = {}, {}, set()
+        self._erased_payloads = {}
+        self._manifests = {}
+        self._unerased = set()
         digests: dict[int, tuple[int, bytes]] = {}
         stored = {index: self._log.entry(index) for index in self._client_sessions.with_duplicates(entries)}
         fetched = self._old_entries.take([index for index, entry in stored.items() if entry is None])
@@ -216,7 +218,8 @@ def referenced_blobs(envelope: Envelope) -> list[bytes]:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     except (KeyError, InvalidDataError):
         return []
-    blob, links = command.attached_blob(), command.linked_blobs if isinstance(command, RecordSave) else ()
+    blob = command.attached_blob()
+    links = command.linked_blobs if isinstance(command, RecordSave) else ()
     return [*links] if blob is None else [blob.manifest, *links]
 
 

@@ -14,7 +14,8 @@ _BATCH_BYTES: Final = 1 << 20
 
 def first_corrupt_index(log: ErasableLog, first: int, last: int) -> int | None:
     """Return the first index in [first, last] that is missing or breaks the hash chain, if any."""
-    index, head = first, ZERO_HASH if first == 1 else log.head_at(first - 1)
+    index = first
+    head = ZERO_HASH if first == 1 else log.head_at(first - 1)
     while index <= last:
         entries = log.entries(index, min(last, index + _BATCH_ENTRIES - 1) + 1, _BATCH_BYTES)
         if not entries:

@@ -188,7 +188,8 @@ class Ledger(LedgerView):
         """Recreate all derived tables empty. The host then replays the log from the start."""
         tables.drop(self._db)
         tables.create(self._db)
-        self.halt_reason, self.outdated = None, False
+        self.halt_reason = None
+        self.outdated = False
         self.reload()
 
     def halt_on_corruption(self, index: int) -> str:
@@ -286,7 +287,8 @@ class Ledger(LedgerView):
             result = self._start_epoch(entry, result)
         if result is None:
             return None
-        self.applied, self.head = entry.index, head
+        self.applied = entry.index
+        self.head = head
         return result
 
     def _apply_genesis(self, entry: Entry) -> EntryOutcome | None:
@@ -533,9 +535,11 @@ class Ledger(LedgerView):
         """Store the outcome and extend the state digest. Only a final outcome consumes a sequence number."""
         code = result.code
         self.digest = next_digest(self.digest, entry.index, code, hash_of_effects)
-        command_id, hash_of_envelope = NO_COMMAND_ID, b""
+        command_id = NO_COMMAND_ID
+        hash_of_envelope = b""
         if parsed is not None:
-            command_id, hash_of_envelope = parsed.command_id, parsed.envelope_hash
+            command_id = parsed.command_id
+            hash_of_envelope = parsed.envelope_hash
         final = code not in SEQ_NOT_CONSUMED
         consumed = command_id if consumes_seq and final else None
         self._client_sessions.record(entry, result, hash_of_effects, self.digest, hash_of_envelope, consumed)

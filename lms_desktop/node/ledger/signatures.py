@@ -79,7 +79,8 @@ class ParsedCommand:
             envelope = self.envelope = Envelope.parse(raw)
         except WireError:
             erased = self.erased = ErasedPayload.parse(payload)
-            self.envelope, self.attestations = None, ()
+            self.envelope = None
+            self.attestations = ()
             self.envelope_hash = erased.envelope_hash if erased is not None else b""
             self.command_id = command_id_of(erased) if erased is not None else NO_COMMAND_ID
             self.payload_hash = payload_hash(COMMAND_ENTRY_TYPE, payload)
@@ -144,8 +145,10 @@ class SignatureVerifier:
         prepared = {payload: parsed for payload, parsed in self._cache.items() if parsed.lock is not None}
         size = sum(map(len, prepared))
         if 2 * len(prepared) > MAX_CACHED_PAYLOADS or 2 * size > MAX_CACHED_BYTES:
-            prepared, size = {}, 0
-        self._cache, self._cached_bytes = prepared, size
+            prepared = {}
+            size = 0
+        self._cache = prepared
+        self._cached_bytes = size
 
     def prepare(self, cluster_id: bytes, payloads: Iterable[bytes]) -> None:
         """Queue these payloads for verification without blocking."""
@@ -161,7 +164,8 @@ class SignatureVerifier:
                 batch.append((parsed, key))
                 if len(batch) == BATCH_SIZE:
                     self._enqueue(cluster_id, batch, lock)
-                    batch, lock = [], threading.Lock()
+                    batch = []
+                    lock = threading.Lock()
         if batch:
             self._enqueue(cluster_id, batch, lock)
 

@@ -63,7 +63,8 @@ class MachineIdentity:
 
     def describe(self, name: str = "", host: str = "", port: int = 0, files_port: int = 0) -> FirstMachine:
         """Return this machine's public keys, identifiers and given address, for registering it."""
-        signing, curve = self.signing.public, self.curve.public
+        signing = self.signing.public
+        curve = self.curve.public
         return FirstMachine(signing, curve, name, host, port, files_port, self.incarnation, self.hardware_id)
 
 

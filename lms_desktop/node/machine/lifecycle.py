@@ -68,7 +68,9 @@ class MachineState(Enum):
 
     def __new__(cls, name: str, message: Text, hint: Text) -> "MachineState":
         state = object.__new__(cls)
-        state._value_, state.message, state.hint = name, message, hint
+        state._value_ = name
+        state.message = message
+        state.hint = hint
         return state
 
     @property

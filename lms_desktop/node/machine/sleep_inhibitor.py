@@ -64,7 +64,8 @@ class SleepInhibitor:
             self._log_failure_once(str(error.strerror))
 
     def _stop(self) -> None:
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is None:
             return
         if process.poll():

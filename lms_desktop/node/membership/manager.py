@@ -249,13 +249,15 @@ class MembershipManager:
         self, record: MachineRecord, peer: PeerStatus | None, required_index: int
     ) -> MemberStatus:
         """Build a machine's status from Raft progress if it is in the configuration, or else from gossip."""
-        number, incarnation = record.number, self.incarnation(record)
+        number = record.number
+        incarnation = self.incarnation(record)
         is_self = number == self._cluster.machine
         report = self._gossip.reports.get(number)
         if report is not None and report.incarnation != incarnation:
             report = None
         if peer is not None and self._host.raft.configuration.server(number) == Server(number, incarnation):
-            silent_ms, match = peer.silent_ms, peer.match_index if peer.is_intact else 0
+            silent_ms = peer.silent_ms
+            match = peer.match_index if peer.is_intact else 0
             alive = is_self or silent_ms <= RAFT_LIVENESS_TIMEOUT_MS
         else:
             seen_ms = self._transport.last_seen_ms(number)

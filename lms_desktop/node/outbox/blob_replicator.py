@@ -496,7 +496,8 @@ class _ReplicationJob:
 
     async def _finish(self) -> bool:
         """Update an accepted item's receipt. Return whether the item is finished."""
-        replicator, item = self._replicator, self._item
+        replicator = self._replicator
+        item = self._item
         durable = replicator._looks_durable(item)
         attestations = dict(item.attestations)
         if has_trait(item.envelope.kind, Trait.RECEIPT) and (
@@ -523,8 +524,10 @@ class _ReplicationJob:
 
     async def _upload(self, storage_node: int, raw_manifest: bytes) -> None:
         """Poll one storage node until it returns a valid attestation."""
-        replicator, item = self._replicator, self._item
-        total, failures = Manifest.decode(raw_manifest).total_size, 0
+        replicator = self._replicator
+        item = self._item
+        total = Manifest.decode(raw_manifest).total_size
+        failures = 0
         request = StoreBlob(item.envelope.raw, raw_manifest, item.arrival)
         wanted: int | None = None
         while True:

@@ -179,7 +179,8 @@ class OutboxDispatcher:
         return saved
 
     def _signature_check(self, envelope: Envelope) -> Callable[[], bool]:
-        cluster_id, author = self._ledger.cluster_id, rules.get_principal(self._ledger.db, envelope.author)
+        cluster_id = self._ledger.cluster_id
+        author = rules.get_principal(self._ledger.db, envelope.author)
         if cluster_id is None or author is None or author.public is None:
             raise OutboxError(
                 "unknown_author",
@@ -190,7 +191,9 @@ class OutboxDispatcher:
 
     def _has_predecessor(self, envelope: Envelope) -> bool:
         """Return whether the previous command is committed or pending. Assume so while catching up."""
-        author, client_session, seq = envelope.author, envelope.client_session, envelope.seq
+        author = envelope.author
+        client_session = envelope.client_session
+        seq = envelope.seq
         return (
             self._ledger.next_seq(author, client_session) >= seq
             or self._outbox.is_pending((author, client_session, seq - 1))
@@ -213,7 +216,9 @@ class OutboxDispatcher:
                 translatable("This change conflicts with another one"),
                 hint=translatable("Try again."),
             )
-        item.code, item.index, item.timestamp = outcome.code, outcome.index, outcome.timestamp
+        item.code = outcome.code
+        item.index = outcome.index
+        item.timestamp = outcome.timestamp
         item.state = ItemState.REJECTED if outcome.code else ItemState.ACCEPTED
         return item
 
@@ -279,7 +284,8 @@ class OutboxDispatcher:
         self._is_scheduled = False
         if self._closed or self._host.leader is None:
             return
-        dirty, self._dirty = self._dirty, set()
+        dirty = self._dirty
+        self._dirty = set()
         batch: list[tuple[Envelope, bytes]] = []
         now = self._loop.time()
         must_push = self._replicator.must_push
@@ -329,7 +335,8 @@ class OutboxDispatcher:
                 queue.rewind()
             if queue.next_seq in queue.items:
                 self._mark_dirty(key)
-        unreported, self._unreported = self._unreported, {}
+        unreported = self._unreported
+        self._unreported = {}
         for item in unreported.values():
             self._on_change(item)
         if self._queues:
@@ -381,7 +388,8 @@ class OutboxDispatcher:
         item.code = (
             code if is_own or is_void else Outcome.SEQ_USED
         )  # a late void reports the original command's outcome
-        item.index, item.timestamp = index, timestamp
+        item.index = index
+        item.timestamp = timestamp
         queue = self._queues[item.key[:2]]
         queue.retry_delay_s = self._host.timeouts.proposal_retry_s
         del queue.items[item.envelope.seq]

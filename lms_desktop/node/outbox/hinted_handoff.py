@@ -141,7 +141,8 @@ class HintedHandoff:
     # --- Receiving ---
 
     async def _handle_handoff(self, sender: Sender, request: StoreHandoff) -> bool:
-        envelope, manifest = Envelope.parse(request.envelope), request.manifest
+        envelope = Envelope.parse(request.envelope)
+        manifest = request.manifest
         if self._host.leader is not None:
             raise PeerError("not_needed", "The cluster has a leader; propose the command instead")
         self._validate(envelope, manifest)

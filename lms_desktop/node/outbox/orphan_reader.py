@@ -139,7 +139,8 @@ def _build_orphan(
     )
     if isinstance(command, ThreadPost):
         for thread in get_thread(db, command.question):
-            course, assignment = thread.course, thread.assignment
+            course = thread.course
+            assignment = thread.assignment
     submissions = select_int(
         db,
         "SELECT count(*) FROM school_submissions WHERE assignment = ?",

@@ -188,7 +188,8 @@ class OrphanTracker:
             self._notify()
 
     def _add(self, orphan: Orphan) -> None:
-        ref, details = derive_record_id(*orphan.key), orphan.details
+        ref = derive_record_id(*orphan.key)
+        details = orphan.details
         authors = get_person(self._ledger.db, orphan.author)
         if ref in self._known or not authors:
             return

@@ -319,9 +319,12 @@ class Outbox:
     async def _flush(self) -> None:
         """Write one batch. Changes made meanwhile go into the next."""
         await asyncio.sleep(0)  # include the rest of this loop iteration in the batch
-        new, self._unwritten = self._unwritten, []
-        changed, self._changed = self._changed, {}
-        waiters, self._waiters = self._waiters, []
+        new = self._unwritten
+        self._unwritten = []
+        changed = self._changed
+        self._changed = {}
+        waiters = self._waiters
+        self._waiters = []
         receipts = dict(self._receipts)
         rows = [item.to_row() for item in changed.values() if item is not None]
         deleted = [key for key, item in changed.items() if item is None]

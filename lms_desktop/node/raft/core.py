@@ -284,8 +284,12 @@ class Raft:
             self._become_follower(self.term, None)
 
     def _build_update(self) -> Update:
-        update, self._update = self._update, Update()
-        replica, log, election, follower = self._replica, self.log, self._election, self._follower
+        update = self._update
+        self._update = Update()
+        replica = self._replica
+        log = self.log
+        election = self._election
+        follower = self._follower
         commit = replica.commit_index
         update.install, update.truncate_from, update.entries = log.take_unwritten()
         must_sync = election.must_sync or replica.must_sync
@@ -298,9 +302,12 @@ class Raft:
             update.hard_state = HardState(election.term, election.voted_for, commit, replica.match, matches)
         election.must_sync = replica.must_sync = replica.commit_changed = replica.matches.is_dirty = False
         if election.regressed:
-            update.regressed, election.regressed = election.regressed, []
-        update.fetch, follower.fetch = follower.fetch, None
-        update.divergence, follower.divergence = follower.divergence, None
+            update.regressed = election.regressed
+            election.regressed = []
+        update.fetch = follower.fetch
+        follower.fetch = None
+        update.divergence = follower.divergence
+        follower.divergence = None
         update.messages += self._deferred.finish_step(self._seq, log.is_durable)
         log.shrink_window(commit)
         update.commit_index = commit

@@ -113,7 +113,8 @@ class Election:
         Followers of a known leader get separate time slots in order of machine ID, which avoids split votes.
         Otherwise the delay is uniformly random.
         """
-        self_id, voters = self._server.machine, self._replica.configurations.voters
+        self_id = self._server.machine
+        voters = self._replica.configurations.voters
         if self.leader is None or self.leader not in voters or self_id not in voters:
             return self._random.randrange(window_ms)
         slot_ms = window_ms // len(voters)
@@ -186,7 +187,8 @@ class Election:
         if not self._can_campaign:
             self.become_follower(self.term, self.leader, now)
             return
-        self_id, voters = self._server.machine, self._replica.configurations.voters
+        self_id = self._server.machine
+        voters = self._replica.configurations.voters
         pre_vote = pre_vote and voters != (self_id,)
         self.role = RaftRole.PRECANDIDATE if pre_vote else RaftRole.CANDIDATE
         self.leader = None

@@ -88,8 +88,12 @@ class RaftLog:
 
         Timestamps are clamped so that they never decrease, except at a CLOCK entry.
         """
-        index, head, timestamp = self.last.index, self.last.head, self.last.timestamp
-        hash_chain, entries, end_offsets = self._hash_chain, self._entries, self._end_offsets
+        index = self.last.index
+        head = self.last.head
+        timestamp = self.last.timestamp
+        hash_chain = self._hash_chain
+        entries = self._entries
+        end_offsets = self._end_offsets
         end = end_offsets[-1] if end_offsets else self._evicted_bytes
         for type_, proposed_timestamp, payload in proposals:
             index += 1
@@ -113,7 +117,10 @@ class RaftLog:
             The first invalid entry and its expected head hash, or None if all are valid.
         """
         hash_chain = self._hash_chain
-        index, term, head, timestamp = previous.index, previous.term, previous.head, previous.timestamp
+        index = previous.index
+        term = previous.term
+        head = previous.head
+        timestamp = previous.timestamp
         for entry in entries:
             index += 1
             is_ordered = (
@@ -189,8 +196,10 @@ class RaftLog:
 
     def take_unwritten(self) -> tuple[Position | None, int | None, Sequence[Entry]]:
         """Return and clear the changes to persist: (base to install, index to truncate from, entries)."""
-        install, self._install = self._install, None
-        truncate_from, self._truncate_from = self._truncate_from, None
+        install = self._install
+        self._install = None
+        truncate_from = self._truncate_from
+        self._truncate_from = None
         start = self.submitted_index - self._window_base.index
         self.submitted_index = self.last.index
         return install, truncate_from, self._entries[start:]
@@ -265,7 +274,8 @@ def reconcile_append(
     log: RaftLog, append: AppendEntries, commit: int
 ) -> LogMatch | LogMismatch | HashConflict:
     """Run the consistency check on `append`, and truncate any conflicting entries above `commit`."""
-    prev_index, entries = append.prev_index, append.entries
+    prev_index = append.prev_index
+    entries = append.entries
     if prev_index < log.base.index:
         return _reconcile_below_base(log, append, commit)
     if prev_index > log.last.index:

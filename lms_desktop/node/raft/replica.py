@@ -113,7 +113,9 @@ class Replica:
         configuration_of: Callable[[Entry], Configuration],
         settings: RaftSettings,
     ) -> None:
-        state, base, last = stored.hard_state, stored.base, stored.last
+        state = stored.hard_state
+        base = stored.base
+        last = stored.last
         self.commit_index = max(state.commit, base.index)
         if self.commit_index > last.index:
             raise RaftError(f"committed entries {last.index + 1} to {self.commit_index} are missing")
@@ -183,7 +185,8 @@ class Replica:
             True if the log contains the position or is compacted past it, False if the log lacks it, or a
             conflict if a different entry is committed there.
         """
-        index, log = position.index, self.log
+        index = position.index
+        log = self.log
         if index < log.base.index:
             return True
         if log.contains(position):
@@ -201,10 +204,8 @@ class Replica:
         """
         result = self.try_commit(fetched.position)
         if result is False and self.commit_index:
-            local_head, remote_head = (
-                self.log.position(self.commit_index).head,
-                fetched.head_at(self.commit_index),
-            )
+            local_head = self.log.position(self.commit_index).head
+            remote_head = fetched.head_at(self.commit_index)
             if local_head != remote_head:
                 return HashConflict(self.commit_index, local_head, remote_head)
         return result
@@ -249,7 +250,8 @@ class DeferredMessages:
 
     def finish_step(self, seq: int, is_durable: bool) -> list[tuple[int, Message]]:
         """Return this step's messages if no write is pending; otherwise hold them for write `seq`."""
-        messages, self._current_step = self._current_step, []
+        messages = self._current_step
+        self._current_step = []
         if is_durable:
             return messages
         self._waiting += [(seq, machine, message) for machine, message in messages]

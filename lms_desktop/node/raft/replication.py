@@ -379,7 +379,8 @@ class Leader:
         return message
 
     def _build_append(self, prev_index: int, commit: int, entries: Sequence[Entry]) -> AppendEntries:
-        previous, matches = self._log.position(prev_index), self._matches.as_records()
+        previous = self._log.position(prev_index)
+        matches = self._matches.as_records()
         return AppendEntries(
             self.term, self._round, prev_index, previous.term, previous.head, commit, matches, tuple(entries)
         )
@@ -541,7 +542,8 @@ class Follower:
 
     def on_segments_fetched(self, event: SegmentsFetched, now: int) -> None:
         """Install downloaded segments, unless the log already covers them."""
-        position, election = event.position, self._election
+        position = event.position
+        election = self._election
         result = self._replica.check_segments(event)
         if isinstance(result, HashConflict):
             self._report_divergence(election.leader or 0, result)
@@ -566,7 +568,8 @@ class Follower:
 
     def _accept_leader_message(self, sender: int, message: AppendEntries | InstallSegments, now: int) -> bool:
         """Follow the sender if it is a valid leader. Return whether to process the message."""
-        election, matches = self._election, self._replica.matches
+        election = self._election
+        matches = self._replica.matches
         if message.term < election.term:
             self._reply(sender, 0, False, 0, 0)  # Round 0: report our term without confirming a read.
             return False

@@ -75,9 +75,7 @@ class ReceiptClaimer:
                     self._proposals.submit([(envelope, encode_payload(envelope.raw, []))])
 
     def _sign_claim(self, receipt: bytes) -> tuple[Envelope, ReceiptClaim]:
-        claim, command_id = (
-            claim_from_receipt(receipt),
-            (self._host.machine, random_bytes(CLIENT_SESSION_BYTES), 0),
-        )
+        claim = claim_from_receipt(receipt)
+        command_id = (self._host.machine, random_bytes(CLIENT_SESSION_BYTES), 0)
         envelope = Envelope(*command_id, claim.KIND, claim.body())
         return envelope.sign(self._me.cluster.cluster_id, self._me.identity.signing), claim

@@ -91,11 +91,13 @@ class ReceiptService:
                 machine is not the designated gateway, or the submission names another machine and has no
                 `earlier` proof that counts.
         """
-        submission, cluster_id = parse_submission(envelope.raw), self._ledger.cluster_id
+        submission = parse_submission(envelope.raw)
+        cluster_id = self._ledger.cluster_id
         if submission is None or not submission.remote:
             return None
         if cluster_id is not None and is_gateway(self._db, self._machine):
-            digest, now = envelope_hash(envelope.raw), self._host.cluster_time_ms()
+            digest = envelope_hash(envelope.raw)
+            now = self._host.cluster_time_ms()
             attested = attested_arrival(self._db, cluster_id, digest, [earlier] if earlier else [])
             if attested is not None and proof_counts(self._db, *attested, now):
                 return earlier
@@ -236,7 +238,8 @@ class ReceiptService:
         """Verify a receipt against the ledger and return whether it is durable. Raises `WireError`."""
         receipt = Receipt.parse(signed)
         envelope = Envelope.parse(receipt.envelope)
-        position, outcome = self._ledger.position_at(receipt.index), self._ledger.outcome_at(receipt.index)
+        position = self._ledger.position_at(receipt.index)
+        outcome = self._ledger.outcome_at(receipt.index)
         cluster_id = self._ledger.cluster_id
         if (
             (envelope.author, envelope.client_session, envelope.seq) != key

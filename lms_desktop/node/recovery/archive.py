@@ -95,10 +95,8 @@ def archive_if_scheduled(folder: Path, log: Callable[[str], None] = _log.warning
     if not marker.exists():
         return
     archive_folder = create_archive_folder(folder)
-    cluster, previous = (
-        cluster_file.load_cluster_info(folder / RESYNC_FOLDER),
-        cluster_file.load_cluster_info(folder),
-    )
+    cluster = cluster_file.load_cluster_info(folder / RESYNC_FOLDER)
+    previous = cluster_file.load_cluster_info(folder)
     if cluster is not None and previous is not None and previous.epoch < cluster.epoch:
         # Migrate first, while the old epoch is still recorded. The new ledger is not available yet.
         migrate_outboxes(folder, archive_folder, lambda key: False)

@@ -79,7 +79,8 @@ class BootMonitor:
     # --- Serving ---
 
     def _handle_request(self, sender: Sender, request: GetKnownBoot) -> KnownBoot:
-        registry, latest = self._transport.boots, self._transport.check_boot(sender)
+        registry = self._transport.boots
+        latest = self._transport.check_boot(sender)
         if request.confirmed and not sender.is_superseded:
             registry.confirm(sender.machine)
         rollback_counts = tuple(sorted(registry.repeated_rollbacks().items())[:MAX_ROLLBACK_COUNTS])
@@ -109,7 +110,8 @@ class BootMonitor:
         later = {
             voter: known.boot for voter, known in responses.items() if known.nonce != self._identity.nonce
         }
-        confirming, leader = responses.keys() - later, self._host.leader
+        confirming = responses.keys() - later
+        leader = self._host.leader
         quorum = quorum_size(len(voters))
         now = asyncio.get_running_loop().time()
         self._known_to |= confirming

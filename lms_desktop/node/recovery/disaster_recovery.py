@@ -77,7 +77,8 @@ def build_recovery_entry(
         identity.incarnation,
     ):
         raise RecoveryRejectedError(translatable("The recovery request is for a different computer"))
-    index, timestamp = last.index + 1, max(last.timestamp, now_ms)
+    index = last.index + 1
+    timestamp = max(last.timestamp, now_ms)
     context = rules.CommandContext(
         index, timestamp, envelope.author, envelope.client_session, envelope.seq, ledger.cluster_id
     )

@@ -81,11 +81,13 @@ class MajorityRollbackDetector:
 
     def tick(self) -> None:
         """Look for a survivor, or clear one whose entries are back. Call this once a second."""
-        previous, self._suspected = self._suspected, {}
+        previous = self._suspected
+        self._suspected = {}
         for claim, reached, needed in self._claims():
             ticks, index = previous.get(claim.machine, (0, claim.last.index))
             if index <= reached:  # those entries were merely in flight
-                ticks, index = 0, claim.last.index
+                ticks = 0
+                index = claim.last.index
             if index > reached:
                 self._suspected[claim.machine] = ticks + 1, index
                 if ticks + 1 >= needed:
@@ -108,7 +110,9 @@ class MajorityRollbackDetector:
 
     def _claims(self) -> Iterator[tuple[RollbackSurvivor, int, int]]:
         """Yield (claim, index that the cluster is known to have reached, ticks needed to confirm it)."""
-        host, forked, latest = self._host, self._gossip.forked, self._replication.latest
+        host = self._host
+        forked = self._gossip.forked
+        latest = self._replication.latest
         if host.is_disk_full:  # consensus is stalled, so this node may wrongly believe that it leads
             return
         agreeing = {host.machine, *filter(self._gossip.has_recent_report, host.voters)} - forked
@@ -125,7 +129,8 @@ class MajorityRollbackDetector:
         Followers check too, because a long-absent machine reports only to the voters that it knew. While
         there is a leader, entries beyond a follower's log may just be in flight.
         """
-        host, last = self._host, self._host.raft.log.last.index
+        host = self._host
+        last = self._host.raft.log.last.index
         for machine in self._gossip.reports if host.is_leader else forked:
             reached = 0 if machine in forked else last
             if (claim := self._claim_of(machine, reached)) is None:
@@ -171,7 +176,8 @@ class MajorityRollbackDetector:
 
     def _is_resolved(self, survivor: RollbackSurvivor) -> bool:
         """Return whether the survivor was removed, or most voting incarnations have its entries."""
-        record, last = self._ledger.machine(survivor.machine), survivor.last
+        record = self._ledger.machine(survivor.machine)
+        last = survivor.last
         if record is not None and not record.active:
             return True
         if survivor.machine in (forked := self._gossip.forked) and self._is_majority(forked):

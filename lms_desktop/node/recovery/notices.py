@@ -53,7 +53,8 @@ class NoticeSender:
 
     async def send(self, curve_public: bytes, host: str, port: int, notice: Request[None]) -> bool:
         """Send a notice to a machine's files port. Return whether it was accepted."""
-        loop, address = asyncio.get_running_loop(), f"tcp://{host}:{port}"
+        loop = asyncio.get_running_loop()
+        address = f"tcp://{host}:{port}"
         try:
             caller = RpcClient(self._context, loop, self._keys, curve_public, address)
         except PeerError:

@@ -75,7 +75,8 @@ class RebuildCoordinator:
 
     def _build_report(self, alarms: dict[str, str]) -> dict[str, Any]:
         """Describe the local state and the conflicting claims of peers."""
-        ledger, proof = self._host.ledger, self._host.health.divergence
+        ledger = self._host.ledger
+        proof = self._host.health.divergence
         applied = self._host.storage.entry(ledger.applied)
         return {
             "alarms": alarms,
@@ -126,7 +127,8 @@ class RebuildCoordinator:
 
     async def _require_majority(self) -> None:
         """Poll the voters until a majority will stay. Raises `RequestRejectedError` if none will."""
-        me, deadline = self._host.machine, time.monotonic() + self._host.timeouts.rebuild_quorum_timeout_s
+        me = self._host.machine
+        deadline = time.monotonic() + self._host.timeouts.rebuild_quorum_timeout_s
         while True:
             voters = self._host.raft.voters
             others = [

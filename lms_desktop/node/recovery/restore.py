@@ -146,7 +146,8 @@ class RestoreService:
                     raise RestoreFailedError(
                         translatable("Entry {index} of the backup is out of order", index=index)
                     )
-                term, timestamp = stored.term, stored.timestamp
+                term = stored.term
+                timestamp = stored.timestamp
                 head = entry_head(head, index, term, stored.type, timestamp, stored.payload)
                 entries.append(Entry(index, term, stored.type, timestamp, stored.payload, head))
             await self._apply(entries)
@@ -157,7 +158,8 @@ class RestoreService:
         ledger.prepare(entries)
         self._storage.write(HardState(term=entries[-1].term, commit=entries[-1].index), None, entries)
         while ledger.applied < entries[-1].index:
-            first, stop = ledger.applied + 1, min(ledger.applied + APPLY_BATCH_SIZE, entries[-1].index) + 1
+            first = ledger.applied + 1
+            stop = min(ledger.applied + APPLY_BATCH_SIZE, entries[-1].index) + 1
             batch = self._storage.entries(first, stop, READ_BYTES)
             all_applied = len(ledger.apply(batch)) == len(batch)
             if not all_applied and ledger.blocked_index is not None and not ledger.is_scanning_for_purge:
@@ -171,7 +173,8 @@ class RestoreService:
 
     def _restored_state(self, request: local.GetRestoredState) -> local.RestoredState:
         self._require_store()
-        db, ledger = self._storage.db, self._ledger
+        db = self._storage.db
+        ledger = self._ledger
         if ledger.cluster_id is None:
             raise RestoreFailedError(translatable("No data has been restored yet"))
         if ledger.blocked_index is not None:

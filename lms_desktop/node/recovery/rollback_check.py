@@ -97,7 +97,9 @@ class RollbackCheck:
             self._rolled_back.clear()
 
     def _handle_request(self, sender: Sender, _: GetRollbackEvidence) -> RollbackEvidence:
-        transport, latest, voters = self._host.transport, self._replication.latest, self._host.voters
+        transport = self._host.transport
+        latest = self._replication.latest
+        voters = self._host.voters
         boot = transport.check_boot(sender)
         if self._host.leader is None:
             self._rolled_back |= transport.boots.rolled_back_machines()
@@ -172,7 +174,8 @@ class RollbackCheck:
 
     def _handle_rollback(self, responses: Mapping[int, RollbackEvidence]) -> bool:
         """Note any missing commits. After a majority rollback, restart as a voter and return True."""
-        identity, last = self._me.identity, self._host.raft.log.last.index
+        identity = self._me.identity
+        last = self._host.raft.log.last.index
         missing = [
             (announcement, evidence)
             for evidence in responses.values()

@@ -19,7 +19,8 @@ def cluster_index(host: RaftHost, gossip: Gossip) -> int | None:
     A node that replays an old log does not know the current voters yet, so it also believes other storage
     nodes and machines that it has no record of.
     """
-    ledger, dissenting = host.ledger, gossip.divergent.keys() | gossip.forked
+    ledger = host.ledger
+    dissenting = gossip.divergent.keys() | gossip.forked
     reported = [
         report.status.applied
         for machine, report in gossip.reports.items()
@@ -48,11 +49,14 @@ class CatchUpTracker:
         if committed is None:
             self._silent_ticks += 1
             if self._silent_ticks > DISCOVERY_TICKS:
-                self.percent, self._span, self._allowed_lag = None, None, 0
+                self.percent = None
+                self._span = None
+                self._allowed_lag = 0
             return
         if committed - applied > self._allowed_lag:
             self._span = range(self._span.start if self._span else applied, committed)
-        self._silent_ticks, self._allowed_lag = 0, MAX_ROUTINE_LAG
+        self._silent_ticks = 0
+        self._allowed_lag = MAX_ROUTINE_LAG
         if self._span and applied < min(self._span.stop, committed):
             self.percent = max(1, 100 * (applied - self._span.start) // len(self._span))
         else:

@@ -160,7 +160,8 @@ class Gossip:
         Raises:
             KeyError: The peer has not sent a report.
         """
-        status, local_applied = self._reports[machine].status, self._ledger.applied
+        status = self._reports[machine].status
+        local_applied = self._ledger.applied
         if status.applied <= local_applied:
             return status.applied
         announcement = self._ledger.verify_announcement(status.announcement)
@@ -188,7 +189,8 @@ class Gossip:
 
     def local_status(self) -> MachineStatus:
         """Return what this node tells its peers."""
-        local, ledger = self._describe(), self._ledger
+        local = self._describe()
+        ledger = self._ledger
         return MachineStatus(
             ledger.applied,
             ledger.head,
@@ -207,7 +209,8 @@ class Gossip:
 
     def _recipients(self) -> Iterable[int]:
         """Return the machines to send this tick's status to."""
-        host, peers = self._host, self._transport.peers
+        host = self._host
+        peers = self._transport.peers
         voters = host.voters
         if not voters:
             return peers
@@ -340,10 +343,8 @@ class PeerObserver:
         report = self._gossip.reports.get(machine)
         if report is None:
             return PeerObservation(machine, silent_ms, 0, 0, "", 0, 0, False)
-        ahead_ms, diverged_at = (
-            report.status.utc_ms - report.received_ms,
-            self._gossip.suspects.get(machine, 0),
-        )
+        ahead_ms = report.status.utc_ms - report.received_ms
+        diverged_at = self._gossip.suspects.get(machine, 0)
         applied = self._gossip.applied_index(machine)
         return PeerObservation(
             machine,

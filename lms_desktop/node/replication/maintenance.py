@@ -97,7 +97,8 @@ class LogMaintenance:
     # --- Compaction and purging ---
 
     async def _compact_and_purge(self) -> None:
-        storage, write_lock = self._storage, self.fetcher.write_lock
+        storage = self._storage
+        write_lock = self.fetcher.write_lock
         try:
             while self._is_due():
                 old_base = storage.base
@@ -170,7 +171,9 @@ class LogMaintenance:
     def _on_fetch_error(self, error: Exception) -> None:
         host = self._host
         if isinstance(error, DivergentHistoryError):
-            leader, term, base = host.raft.leader or 0, host.raft.term, error.base
+            leader = host.raft.leader or 0
+            term = host.raft.term
+            base = error.base
             host.health.on_divergence(Divergence(leader, term, base.index, base.head, error.head))
             host.step(IgnoreLeader(leader, term))
         else:
@@ -180,7 +183,8 @@ class LogMaintenance:
 
     async def _scrub(self) -> None:
         """Verify the next batch of rows and, periodically, one segment."""
-        storage, ledger = self._storage, self._ledger
+        storage = self._storage
+        ledger = self._ledger
         if ledger.halt_reason is not None and ledger.applied < storage.base.index:
             if self._checked_halt_index != ledger.applied:
                 self._checked_halt_index = ledger.applied
@@ -215,7 +219,8 @@ class LogMaintenance:
     async def _verify_segment(self, number: int) -> None:
         segments = self._storage.segments
         first = number * segments.size + 1
-        head, erasures = segments.checkpoints(number)[-32:], segments.erasures(first, first + segments.size)
+        head = segments.checkpoints(number)[-32:]
+        erasures = segments.erasures(first, first + segments.size)
         await asyncio.to_thread(segments.verify, number, head, erasures)
 
     async def _repair_segment(self, error: SegmentCorruptError) -> None:
@@ -230,7 +235,8 @@ class LogMaintenance:
             return
         _log.error("%s", error)
         self._host.alarms.set(Alarm.SEGMENT_CORRUPT, number=error.number)
-        is_known, self._corrupt_segment = self._corrupt_segment == error.number, error.number
+        is_known = self._corrupt_segment == error.number
+        self._corrupt_segment = error.number
         try:
             if unreadable:
                 with contextlib.suppress(SegmentCorruptError):
@@ -250,10 +256,8 @@ class LogMaintenance:
         _log.info("segment %d repaired", number)
         self._corrupt_segment = -1
         self._host.alarms.clear(Alarm.SEGMENT_CORRUPT)
-        corruption, stopped_at = (
-            self._host.health.corruption,
-            self._ledger.applied // self._storage.segments.size,
-        )
+        corruption = self._host.health.corruption
+        stopped_at = self._ledger.applied // self._storage.segments.size
         blocking_segment = corruption.number if corruption is not None else stopped_at
         if number == blocking_segment and not self._host.health.can_apply:
             self._host.run_guarded(self._host.resume_after_repair)

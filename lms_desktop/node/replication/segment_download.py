@@ -81,7 +81,8 @@ class SegmentServer:
         )
 
     async def _serve_payloads(self, sender: Sender, request: GetSegmentPayloads) -> tuple[bytes, ...] | None:
-        segments, start = self._storage.segments, request.start
+        segments = self._storage.segments
+        start = request.start
         if not start < request.stop <= segments.size:
             raise WireError("The requested range is outside the segment.")
         stop = min(request.stop, start + MAX_SEGMENT_PAYLOADS)
@@ -91,7 +92,8 @@ class SegmentServer:
         return await self._serve(sender, request.segment, lambda: tuple(read()))
 
     async def _serve(self, sender: Sender, number: int, read: Callable[[], T]) -> T | None:
-        size, base = self._storage.segments.size, self._storage.base.index
+        size = self._storage.segments.size
+        base = self._storage.base.index
         if (number + 1) * size > base:
             is_next = number * size == base and base + size <= self._storage.last_index
             if is_next and sender.machine in self._voters():
@@ -151,7 +153,8 @@ class SegmentFetcher:
         """
         if position.index % self._segments.size:
             return False
-        self._target, self._is_target_verified = position, is_verified
+        self._target = position
+        self._is_target_verified = is_verified
         if self._task is None or self._task.done():
             self._task = asyncio.get_running_loop().create_task(self._run())
         return True
@@ -184,8 +187,10 @@ class SegmentFetcher:
 
     async def _fetch(self, target: Position) -> None:
         base = self._storage.base
-        first, stop = base.index // self._segments.size, target.index // self._segments.size
-        last_heads, head = dict[int, bytes](), target.head
+        first = base.index // self._segments.size
+        stop = target.index // self._segments.size
+        last_heads = dict[int, bytes]()
+        head = target.head
         for number in reversed(range(first, stop)):
             last_heads[number] = head
             head = (await self._ensure_index(number, head)).checkpoints[:32]
@@ -352,7 +357,8 @@ class _PayloadDownload:
         self._buffer.update(enumerate(payloads, start))
         self._buffered_bytes += sum(map(len, payloads))
         async with self._write_lock:
-            start, ready = self._next_offset, list[bytes]()
+            start = self._next_offset
+            ready = list[bytes]()
             while self._next_offset in self._buffer:
                 ready.append(self._buffer.pop(self._next_offset))
                 self._next_offset += 1
@@ -396,7 +402,8 @@ class _PayloadDownload:
         A payload that differs is replaced with the local row, since any purge this node missed comes later in
         the log. Returns None if there is no such row.
         """
-        storage, first = self._fetcher._storage, self._number * len(self._records) + 1
+        storage = self._fetcher._storage
+        first = self._number * len(self._records) + 1
         reconciled = list(payloads)
         for offset, payload in enumerate(payloads, start):
             index = first + offset

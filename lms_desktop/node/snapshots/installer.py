@@ -178,7 +178,8 @@ class SnapshotInstaller:
     # --- Installing ---
 
     async def _install(self, manifest: SnapshotManifest, sources: set[int]) -> None:
-        storage, db = self._storage, self._storage.db
+        storage = self._storage
+        db = self._storage.db
         with storage.bulk_transaction():
             statements = rows.prepare_load(db)
             await self._load_chunks(manifest, sources)
@@ -211,7 +212,8 @@ class SnapshotInstaller:
         """Return a verified chunk. Unreachable peers leave `sources` once another has served it."""
         request = GetSnapshotChunk(manifest.position.index, number)
         deadline = time.monotonic() + self._timeouts.segment_stall_timeout_s
-        lacking, unreachable = set[int](), set[int]()
+        lacking = set[int]()
+        unreachable = set[int]()
         while sources - lacking and time.monotonic() < deadline:
             for machine in self._selector.available(lambda: list(sources - lacking)):
                 try:

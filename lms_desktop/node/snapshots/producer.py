@@ -96,7 +96,8 @@ def last_snapshot_point(db: sqlite3.Connection, applied: int, interval: int) -> 
 @contextlib.contextmanager
 def stage_snapshot(storage: LogStorage, ledger: Ledger) -> Iterator[None]:
     """Take a snapshot during a replay, on a storage node. It is kept only if the block succeeds."""
-    folder, last = storage.path.parent, storage.entry(ledger.applied)
+    folder = storage.path.parent
+    last = storage.entry(ledger.applied)
     cluster = load_cluster_info(folder)
     path = files.snapshot_path(folder / files.SNAPSHOTS_DIR, ledger.applied)
     staged = path.with_suffix(".staged")  # After a crash, it is deleted like any stale file.
@@ -144,7 +145,8 @@ class SnapshotProducer:
         if self._has_stale_files:
             self._task = asyncio.create_task(self._delete_stale_files())
         elif self._waiting is not None and self._loop.time() >= self._waiting.due:
-            self._running, self._waiting = self._waiting, None
+            self._running = self._waiting
+            self._waiting = None
             self._task = asyncio.create_task(self._produce(self._running))
 
     async def close(self) -> None:
@@ -168,10 +170,12 @@ class SnapshotProducer:
         last = outcomes[-1] if outcomes else None
         if not isinstance(last, EntryOutcome) or not self._is_snapshot_point(last):
             return
-        host, ledger = self._host, self._ledger
+        host = self._host
+        ledger = self._ledger
         self._cancel_jobs()
         if last.kind == Purge.KIND and not last.code:
-            self._manifests, self._has_stale_files = [], True
+            self._manifests = []
+            self._has_stale_files = True
         if last.index >= self._interval > host.raft.commit_index - last.index and _takes_snapshots(
             ledger, host.machine
         ):
@@ -221,7 +225,8 @@ class SnapshotProducer:
 
     def _load_manifests(self) -> list[SnapshotManifest]:
         """Return the stored snapshots that match this ledger and predate no erasure, oldest first."""
-        ledger, manifests = self._ledger, []
+        ledger = self._ledger
+        manifests = []
         for path in self._folder.glob("*.snapshot"):
             with contextlib.suppress(OSError, WireError):
                 manifest = files.read_manifest(path)
@@ -247,7 +252,8 @@ class SnapshotProducer:
     # --- Serving ---
 
     def _offer(self, _: Sender, request: GetSnapshotOffer) -> SnapshotOffer | None:
-        genesis, key = self._ledger.genesis, self._me.identity.signing
+        genesis = self._ledger.genesis
+        key = self._me.identity.signing
         if genesis is None or not self._host.alarms.allows(Capability.REPLICATE):
             return None
         signed = tuple(

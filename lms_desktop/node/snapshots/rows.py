@@ -36,7 +36,8 @@ def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:
     """Yield the rows of every table that is derived from the log. Call this in a read transaction."""
     pack = msgpack.Packer().pack
     for table in tables.table_names(db):
-        name, chunk = pack(table), bytearray()
+        name = pack(table)
+        chunk = bytearray()
         for row in db.execute(_select_all(db, table)):
             chunk += pack(row)
             if len(chunk) >= CHUNK_BYTES:

@@ -103,7 +103,8 @@ class VoterHistory:
         for offset, change in enumerate(self._changes):
             if change.index not in offered:
                 continue
-            known, signers = dict(change.signatures), self._signers(offset)
+            known = dict(change.signatures)
+            signers = self._signers(offset)
             for machine, signature in dict(offered[change.index]).items():
                 is_new = machine in signers and machine not in known
                 if is_new and verify_signature(signers[machine], self._message(change), signature):

@@ -29,7 +29,8 @@ def is_compaction_due(storage: LogStorage, applied: int, requested_segment: int 
     """
     if storage.snapshot_index:  # A guest discards its log when it rejoins, within a day.
         return False
-    base, size = storage.base.index, storage.segments.size
+    base = storage.base.index
+    size = storage.segments.size
     return applied >= base + (size if requested_segment == base // size else 2 * size)
 
 
@@ -48,8 +49,10 @@ def compact(storage: LogStorage, configuration_of: Callable[[Entry], Configurati
 
 
 def _write_segment(storage: LogStorage, configuration_of: Callable[[Entry], Configuration]) -> Steps:
-    segments, base = storage.segments, storage.base
-    number, last = base.index // segments.size, base.index + segments.size
+    segments = storage.segments
+    base = storage.base
+    number = base.index // segments.size
+    last = base.index + segments.size
     builder = segment_format.SegmentIndexBuilder(number, segments.size, base.head)
     history: list[tuple[int, Configuration]] = []
     with segments.payload_writer(number) as writer:

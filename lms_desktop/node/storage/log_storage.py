@@ -88,7 +88,8 @@ class LogStorage:
             DataVersionError: This release cannot open the database.
             DiskFullError: The disk is full.
         """
-        path, files = folder / LEDGER_FILE, SegmentDirectory(folder / SEGMENTS_DIR)
+        path = folder / LEDGER_FILE
+        files = SegmentDirectory(folder / SEGMENTS_DIR)
         files.remove_temp_files()
         try:
             if database.consume_corrupt_marker(path):
@@ -137,7 +138,8 @@ class LogStorage:
         """Durably delete the log and hard state. Only safe if this machine never took part in that log."""
         self.segments.unregister_all()
         self.db.execute("DELETE FROM raft_snapshot")
-        self.base, self.snapshot_index = LOG_START, 0
+        self.base = LOG_START
+        self.snapshot_index = 0
         self.write(HardState(), 1, ())
         self.commit()
         self.segments.remove_files()
@@ -424,7 +426,8 @@ class LogStorage:
 
     def entries_with_hashes(self, lo: int, hi: int, max_bytes: int) -> tuple[list[Entry], list[bytes]]:
         """Like `entries`, but read only `raft_log` rows and also return their cached payload hashes."""
-        entries, hashes = [], []
+        entries = []
+        hashes = []
         for index, term, type_, timestamp, payload, head, digest in self.db.execute(
             f"SELECT {ENTRY_COLUMNS}, hash FROM raft_log WHERE idx >= ? AND idx < ? ORDER BY idx", (lo, hi)
         ):

@@ -135,7 +135,8 @@ class SegmentIndexBuilder:
                         self._number, f"cannot be created: entry {index} breaks the hash chain"
                     )
             self._data += _record.pack(term, type_, timestamp, digest)
-            offset, previous_head = index - self._number * self._size, head
+            offset = index - self._number * self._size
+            previous_head = head
             if offset % CHECKPOINT_INTERVAL == 0 or offset == self._size:
                 self._checkpoints += head
         self._last = entries[-1].position
@@ -158,7 +159,9 @@ def verify_index(number: int, size: int, index_data: bytes, head: bytes) -> Segm
         SegmentCorruptError: The data is not that segment's index.
     """
     previous_head = read_previous_head(number, size, index_data)
-    checkpoints, current_head, index = [previous_head], previous_head, number * size
+    checkpoints = [previous_head]
+    current_head = previous_head
+    index = number * size
     record = IndexRecord(0, 0, 0, b"")
     for count, record in enumerate(
         _yield_gil_periodically(decode_records(index_data[INDEX_HEADER_BYTES:])), 1

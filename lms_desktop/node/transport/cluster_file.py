@@ -53,7 +53,8 @@ class LocalMachine:
     @property
     def header(self) -> Header:
         """The header that identifies this machine in messages to peers."""
-        cluster, identity = self.cluster, self.identity
+        cluster = self.cluster
+        identity = self.identity
         boot_fields = identity.incarnation, identity.boot, identity.nonce, identity.confirmed_boot
         return Header(cluster.cluster_id, cluster.epoch, cluster.machine, *boot_fields, cluster.epoch_id)
 

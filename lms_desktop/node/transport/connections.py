@@ -33,7 +33,8 @@ class IncomingConnections:
 
     def record(self, key: bytes, frames: Sequence[zmq.Frame]) -> None:
         """Remember the connection of a ROUTER message that was authenticated with this CURVE key."""
-        descriptor, routing_id = frames[-1].get(_SRCFD), frames[0].bytes
+        descriptor = frames[-1].get(_SRCFD)
+        routing_id = frames[0].bytes
         known = self._connections.get(descriptor)
         if known is None or known.key != key or known.routing_id != routing_id:
             with contextlib.suppress(OSError), _borrow(descriptor) as tcp:

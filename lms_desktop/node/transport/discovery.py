@@ -110,7 +110,8 @@ class Discovery:
             )
 
     async def stop_browsing(self) -> None:
-        browser, self._browser = self._browser, None
+        browser = self._browser
+        self._browser = None
         if browser is not None:
             await browser.async_cancel()
 
@@ -118,7 +119,8 @@ class Discovery:
         """Stop browsing and advertising, and close the mDNS sockets."""
         await self.stop_browsing()
         await cancel_and_wait(*self._resolve_tasks)
-        zeroconf, self._zeroconf = self._zeroconf, None
+        zeroconf = self._zeroconf
+        self._zeroconf = None
         if zeroconf is not None:
             await zeroconf.async_close()
 

@@ -203,20 +203,18 @@ class LocalServer:
         """Send an error reply. Details of unexpected errors are logged and not shown to the user."""
         match error:
             case NodeError():
-                code, message = error.code, as_text(error)
+                code = error.code
+                message = as_text(error)
             case UnknownRequestError():
-                code, message = (
-                    "unknown_request",
-                    translatable("{error} Update LMS Desktop on this computer.", error=error),
-                )
+                code = "unknown_request"
+                message = translatable("{error} Update LMS Desktop on this computer.", error=error)
             case InvalidDataError() | CommandError():
-                code, message = "malformed", as_text(error)
+                code = "malformed"
+                message = as_text(error)
             case _:
                 _log.error("local request failed", exc_info=error)
-                code, message = (
-                    "failed",
-                    translatable("The background service ran into an error. See its log for details."),
-                )
+                code = "failed"
+                message = translatable("The background service ran into an error. See its log for details.")
         self._send(route, encode_error_reply(call_id, code, message))
 
     # --- Sending ---

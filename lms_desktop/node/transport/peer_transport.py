@@ -79,7 +79,8 @@ JOIN_REQUESTS: Final = (GetSponsor, Admit)
 SUPERSEDED_BOOT_REQUESTS: Final = (*JOIN_REQUESTS, GetKnownBoot, GetRollbackEvidence)
 """The only requests allowed from a superseded boot (see `machine.boots`)."""
 
-CONSENSUS, FILES = "consensus", "files"
+CONSENSUS = "consensus"
+FILES = "files"
 """The names of the two ports."""
 CONSENSUS_HIGH_WATER = 64
 FILES_HIGH_WATER = 8
@@ -176,7 +177,8 @@ class DropMonitor:
             reason: self._dropped[reason] for reason in SUSPICIOUS_REASONS if self._dropped.get(reason)
         }
         if suspicious != self._last_counts:
-            self._last_counts, self._changed_at = suspicious, now
+            self._last_counts = suspicious
+            self._changed_at = now
             counts = ", ".join(
                 f"{count} {reason}{self._format_senders(reason)}"
                 for reason, count in sorted(suspicious.items())
@@ -722,7 +724,8 @@ class PeerTransport:
 
     def _receive_message(self, listener: RouterSocket) -> None:
         frames = listener.receive()
-        started_at, key = time.thread_time(), _authenticated_key(frames)
+        started_at = time.thread_time()
+        key = _authenticated_key(frames)
         try:
             self._dispatch_message(key, frames)
         except InvalidDataError:
@@ -752,7 +755,8 @@ class PeerTransport:
 
     def _receive_request(self, listener: RouterSocket) -> None:
         frames = listener.receive()
-        started_at, key = time.thread_time(), _authenticated_key(frames)
+        started_at = time.thread_time()
+        key = _authenticated_key(frames)
         try:
             sender = self._identify_sender(FILES, key, frames)
             rpc = decode(Call, frames[2].bytes, limit=MAX_MESSAGE_BYTES) if sender is not None else None
@@ -795,7 +799,8 @@ class PeerTransport:
         elif (header.epoch, header.epoch_id) != (self._header.epoch, self._header.epoch_id) and not token:
             self.dropped.record(WRONG_EPOCH, machine)
         else:
-            self._reached_at, self.was_reached = self._loop.time(), True
+            self._reached_at = self._loop.time()
+            self.was_reached = True
             is_superseded = bool(machine) and not self._observe_boot(machine, header)
             return Sender(machine, token, header, is_superseded, frame[0])
         return None

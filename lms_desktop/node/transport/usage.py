@@ -76,7 +76,8 @@ class UsageTracker:
 
     @types.coroutine
     def _meter(self, key: bytes, coroutine: Coroutine[Any, Any, None]) -> Generator[Any, Any, None]:
-        resume, value = coroutine.send, None
+        resume = coroutine.send
+        value = None
         while True:
             started_at = thread_time()
             try:
@@ -86,6 +87,8 @@ class UsageTracker:
             finally:
                 self._usage[key].cpu_s += thread_time() - started_at
             try:
-                resume, value = coroutine.send, (yield awaited)
+                resume = coroutine.send
+                value = yield awaited
             except BaseException as error:  # Includes cancellation.
-                resume, value = coroutine.throw, error
+                resume = coroutine.throw
+                value = error

@@ -121,11 +121,9 @@ class QuestionAuthoriser:
         """Count each question once, even if it returns after rebalancing."""
         is_practice = request.study is not None and request.study.kind is StudyKind.PRACTICE
         limit = PRACTICE_REQUESTS_PER_HOUR if is_practice else setting.per_hour
-        now, key, digest = (
-            time.monotonic(),
-            (request.author, request.course, is_practice),
-            request.digest(self._cluster_id),
-        )
+        now = time.monotonic()
+        key = (request.author, request.course, is_practice)
+        digest = request.digest(self._cluster_id)
         recent = {
             seen: asked_at for seen, asked_at in self._recent.pop(key, {}).items() if now - asked_at <= HOUR_S
         }

@@ -365,7 +365,8 @@ class QuestionDispatcher:
     def _sign_answer(
         self, question: OpenQuestion, done: AnswerFinished, *, is_deferred: bool = False
     ) -> None:
-        relevance, request = question.relevance, question.request
+        relevance = question.relevance
+        request = question.request
         if relevance is None:
             self._fail(
                 question,

@@ -52,7 +52,8 @@ class IndexSync:
 
     def notes(self, course: int) -> list[Text]:
         """Return warnings about a course's documents, such as damaged files."""
-        snapshot, indexed = self._sent.get(course), self._indexed.get(course)
+        snapshot = self._sent.get(course)
+        indexed = self._indexed.get(course)
         if snapshot is None or indexed is None:
             return []
         titles = {item.document: item.title for part in snapshot.messages for item in part.documents}
@@ -99,7 +100,8 @@ class IndexSync:
     def on_documents_changed(self) -> None:
         """Schedule every course to be sent again soon. Further changes do not postpone that."""
         now = time.monotonic()
-        self._behind, self._check_after = None, now + WORKER_START_DELAY_S
+        self._behind = None
+        self._check_after = now + WORKER_START_DELAY_S
         due = now + DEBOUNCE_S
         self._stale.update({course: min(due, self._stale.get(course, due)) for course in self._courses()})
 

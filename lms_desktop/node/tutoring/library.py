@@ -112,7 +112,8 @@ class CourseLibrary:
         return [self._build_document(row) for row in rows]
 
     def _build_document(self, row: DocumentRow) -> Document:
-        indexable, skipped = [], []
+        indexable = []
+        skipped = []
         if row.files is not None:
             previews = row.files.locate_previews()
             offset = 0
@@ -138,7 +139,8 @@ class CourseLibrary:
         if manifest is None or self._store.missing_chunks(manifest):
             return ""
         part = path.with_suffix(".part")
-        digest, remaining = hashlib.sha256(), attachment.size
+        digest = hashlib.sha256()
+        remaining = attachment.size
         first, start = divmod(offset, manifest.chunk_size)
         try:
             if shutil.disk_usage(self._files).free < DISK_RESERVE_BYTES + attachment.size:

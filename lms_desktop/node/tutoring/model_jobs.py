@@ -54,7 +54,8 @@ class ModelJobs:
         return self._task is not None and not self._task.done()
 
     def _start(self, job: StartModelJob) -> None:
-        state, is_refresh = self._state, job.action is ModelAction.LIST
+        state = self._state
+        is_refresh = job.action is ModelAction.LIST
         if self._is_running:
             if is_refresh or (job.action, job.model) == (state.action, state.model):
                 return

@@ -180,7 +180,9 @@ class QuestionRelay:
                 if question.has_text:
                     message = translatable("The connection to the tutor was lost. Starting the answer again.")
                     question.stream.add(AnswerRestarted(message))
-                question.machine, question.cursor, question.has_text = machine, 0, False
+                question.machine = machine
+                question.cursor = 0
+                question.has_text = False
                 self._restart_poll(machine)
         await asyncio.sleep(RETRY_DELAY_S)  # avoid spinning if a machine drops it immediately
 
@@ -200,7 +202,8 @@ class QuestionRelay:
     async def _poll(self, machine: int) -> None:
         """Poll a machine for as long as it has questions from this relay."""
         while questions := [question for question in self._questions.values() if question.machine == machine]:
-            received, started_at = sum(question.cursor for question in questions), time.monotonic()
+            received = sum(question.cursor for question in questions)
+            started_at = time.monotonic()
             await self._poll_once(machine, questions)
             if (
                 sum(question.cursor for question in questions) <= received

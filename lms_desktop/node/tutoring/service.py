@@ -98,7 +98,8 @@ class TutorService:
         self._index_sync = IndexSync(
             CourseLibrary(db, store, folder), self._supervisor.send, self.served_courses
         )
-        cluster_id, key = me.cluster.cluster_id, me.identity.signing
+        cluster_id = me.cluster.cluster_id
+        key = me.identity.signing
         authoriser = QuestionAuthoriser(db, cluster_id, now_ms)
         self.dispatcher = QuestionDispatcher(
             machine, key, cluster_id, authoriser, self._supervisor.send, now_ms, transport.timeouts
@@ -205,7 +206,8 @@ class TutorService:
 
     def state(self, course: int = 0) -> WorkerState:
         """Return the local worker's status, with any warnings about `course`, which may be 0 for all."""
-        ready, load = self._supervisor.ready, self._supervisor.load
+        ready = self._supervisor.ready
+        load = self._supervisor.load
         if ready is None:
             state = "down" if self._supervisor.problem else "starting"
         elif ready.engine == LOADING:
@@ -249,7 +251,8 @@ class TutorService:
 
     async def _state_of(self, machine: int, course: int) -> TutorState:
         row = self._db.execute("SELECT name FROM school_machines WHERE machine = ?", (machine,)).fetchone()
-        location, name = "host" if machine in self._hosts else "here", row[0] if row else ""
+        location = "host" if machine in self._hosts else "here"
+        name = row[0] if row else ""
         if machine == self.machine:
             self.wake()
         try:
@@ -313,7 +316,8 @@ class TutorService:
     async def _poll_updates(
         self, sender: Sender, request: PollQuestionUpdates
     ) -> tuple[QuestionUpdates, ...]:
-        streams, owner = self.dispatcher.streams, sender.machine
+        streams = self.dispatcher.streams
+        owner = sender.machine
         requested = [(streams.get(question_id, owner), after) for question_id, after in request.cursors]
         present = [(stream, after) for stream, after in requested if stream is not None]
         if len(present) == len(requested):
@@ -424,7 +428,8 @@ class TutorService:
         """Restart the worker between questions if another model was selected, or the model was replaced."""
         model = self._model_sync.selection
         if not self.is_host:
-            self._model, self.dispatcher.paused = model, False
+            self._model = model
+            self.dispatcher.paused = False
             return
         self.dispatcher.paused = model != self._model
         if self.dispatcher.paused and not self.dispatcher.in_flight_count:

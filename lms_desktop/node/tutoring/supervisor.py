@@ -169,7 +169,8 @@ class WorkerSupervisor:
         while True:
             self._changed.clear()
             if self._index_cleared is not None:
-                cleared, self._index_cleared = self._index_cleared, None
+                cleared = self._index_cleared
+                self._index_cleared = None
                 try:
                     await asyncio.to_thread(delete_index, self._folder)
                     cleared.set_result(None)
@@ -203,7 +204,8 @@ class WorkerSupervisor:
         except (OSError, NodeError, zmq.ZMQError) as error:
             self._failed_starts += 1
             return f"could not be started: {error}"
-        self._worker, self._restart = worker, False
+        self._worker = worker
+        self._restart = False
         fault = ""
         try:
             fault = await self._watch(worker, kind)
@@ -213,7 +215,8 @@ class WorkerSupervisor:
             self.down_message = NO_ENCODER_MESSAGE if worker.exit_code == NO_ENCODER_STATUS else DOWN_MESSAGE
             started = self.ready is not None
             self._failed_starts = self._failed_starts + 1 if fault and not started else 0
-            self._worker, self.ready = None, None
+            self._worker = None
+            self.ready = None
             self._pong = NO_LOAD
             await worker.kill()
             lines = [line for line in worker.stderr_tail if line.startswith(FAULT_PREFIX) or not started]
@@ -230,7 +233,9 @@ class WorkerSupervisor:
 
     async def _watch(self, worker: WorkerProcess, kind: WorkerKind) -> str:
         heartbeat_timeout_s = self._timeouts.worker_heartbeat_timeout_s
-        pings, next_ping, checked_at = 0, worker.started_at, worker.started_at
+        pings = 0
+        next_ping = worker.started_at
+        checked_at = worker.started_at
         limit = self._memory or (
             LIGHT_MEMORY_LIMIT_BYTES if worker.light else psutil.virtual_memory().total * 9 // 10
         )
@@ -253,7 +258,8 @@ class WorkerSupervisor:
             if self._pong.memory > limit:
                 return f"used {self._pong.memory >> 20} MB, over its limit of {limit >> 20} MB"
             if now >= next_ping and worker.send(Ping(pings)):
-                pings, next_ping = pings + 1, now + PING_INTERVAL_S
+                pings = pings + 1
+                next_ping = now + PING_INTERVAL_S
             if self._backoff_level and now - worker.started_at > CRASH_WINDOW_S:
                 self._backoff_level = 0
             await self._pause(POLL_INTERVAL_S)

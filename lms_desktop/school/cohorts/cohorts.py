@@ -155,7 +155,8 @@ def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -
     before = set(cohort_members(db, cohort))
     after = before.union(command.added).difference(command.removed)
     require(len(after) <= limits.MAX_COHORT_MEMBERS, Outcome.COHORT_FULL)
-    added, removed = tuple(sorted(after - before)), tuple(sorted(before - after))
+    added = tuple(sorted(after - before))
+    removed = tuple(sorted(before - after))
     db.execute("INSERT OR REPLACE INTO school_cohorts VALUES (?, ?, ?)", (cohort, command.title, ctx.index))
     db.executemany("INSERT INTO school_cohort_members VALUES (?, ?)", [(cohort, person) for person in added])
     db.executemany(
@@ -192,7 +193,8 @@ def _apply_cohort_link(db: Database, command: CohortLink, ctx: CommandContext) -
     require_active_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
     title, position = _require_cohort(db, command.cohort)
-    link, members = (command.cohort, command.course), cohort_members(db, command.cohort)
+    link = (command.cohort, command.course)
+    members = cohort_members(db, command.cohort)
     if command.linked:
         db.execute("INSERT OR IGNORE INTO school_cohort_courses VALUES (?, ?)", link)
         _enrol(db, command.course, members, ctx.timestamp)

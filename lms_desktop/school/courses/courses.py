@@ -512,7 +512,8 @@ def _apply_course_set_staff(db: Database, command: CourseSetStaff, ctx: CommandC
     previous = _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
     _check_course_key(db, command.generation, previous)
-    number, staff = command.generation.number, tuple(holder.person for holder in command.generation.staff)
+    number = command.generation.number
+    staff = tuple(holder.person for holder in command.generation.staff)
     groups = {row[0]: row[2] for row in db.execute(_GROUPS, (command.course,))}
     require(sorted(rotation.group for rotation in command.groups) == sorted(groups), Outcome.WRONG_GENERATION)
     for rotation in command.groups:
@@ -548,7 +549,8 @@ def _apply_course_set_group(db: Database, command: CourseSetGroup, ctx: CommandC
     if command.group is None:
         is_below_limit = len(db.execute(_GROUPS, (command.course,)).fetchall()) < limits.MAX_GROUPS
         require(is_below_limit, Outcome.TOO_MANY_GROUPS)
-        group, previous = require_unused_id(db, "school_groups", '"group"', ctx), 0
+        group = require_unused_id(db, "school_groups", '"group"', ctx)
+        previous = 0
     else:
         sql = 'SELECT "group", generation FROM school_groups WHERE "group" = ? AND course = ?'
         group, previous = require_row(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))

@@ -385,7 +385,8 @@ def publish_to_course(
         quiz: The command's, to which a schedule commits as well.
     """
     signer = ctx.signer or get_principal(db, ctx.author)
-    scheduled_by, draft = None, command.draft
+    scheduled_by = None
+    draft = command.draft
     if signer is not None and signer.kind is PrincipalKind.MACHINE:
         if draft is None:
             raise RuleViolationError(Outcome.WRONG_AUTHOR)

@@ -68,7 +68,8 @@ class FileSet(Record):
 
     def locate_previews(self) -> dict[FileEntry, tuple[FileEntry, int]]:
         """Map each file that has a preview to that preview and its offset in the blob."""
-        located, offset = {}, self.files_size
+        located = {}
+        offset = self.files_size
         for preview in self.previews:
             if preview.file < len(self.files):
                 located[self.files[preview.file]] = (

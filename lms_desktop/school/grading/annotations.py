@@ -52,7 +52,8 @@ def merge_batches(batches: Mapping[int, AnnotationBatch]) -> dict[Annotation, tu
         for annotation in batch.annotations:
             if (slot, annotation.id) not in removed:
                 copies.setdefault(annotation, []).append((slot, annotation.id))
-    merged, taken = {}, set()
+    merged = {}
+    taken = set()
     for annotation, sources in copies.items():
         slot, key = sources[0]
         merged[replace(annotation, id=key ^ slot) if key in taken else annotation] = tuple(sources)

@@ -194,7 +194,8 @@ def _insert_grade(
     is_concurrent: bool,
 ) -> bool:
     """Store a grade, and return whether it lost to the current one, which its author had not seen."""
-    conflicting, superseded = is_concurrent, False
+    conflicting = is_concurrent
+    superseded = False
     if is_concurrent and command.edited_at is not None:
         own = db.execute(
             "SELECT edited_at FROM school_grades WHERE grade = ? AND author = ? AND edited_at IS NOT NULL",

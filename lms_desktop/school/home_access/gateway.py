@@ -79,7 +79,8 @@ def run_remote_query(
     """Run a query with `encoded` arguments, and return what its policy lets the student see."""
     if (arguments := authorise_query(student, name, encoded)) is None:
         return []
-    spec, viewer = QUERIES[name], _viewer(db, student, permits)
+    spec = QUERIES[name]
+    viewer = _viewer(db, student, permits)
     assert spec.remote is not None
     if spec.remote.scoped and not viewer.sees(arguments.get("course"), arguments.get("assignment")):
         return []

@@ -422,7 +422,10 @@ def _apply_machine_update(db: Database, command: MachineUpdate, ctx: CommandCont
         "JOIN school_principals q ON q.number = m.machine WHERE m.machine = ?",
         (command.machine,),
     )
-    name, was_storage_node, gpu_host, active = row[0], bool(row[1]), bool(row[2]), bool(row[3])
+    name = row[0]
+    was_storage_node = bool(row[1])
+    gpu_host = bool(row[2])
+    active = bool(row[3])
     require(active, Outcome.MACHINE_RETIRED)
     assigns_role = command.storage_node or command.gpu_host
     require(row[4] is None or not assigns_role, Outcome.GUEST_MACHINE)

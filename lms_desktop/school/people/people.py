@@ -403,7 +403,8 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
     Open invitations from instructors are revoked, because whoever holds one would gain the new role.
     """
     require_administrator(db, ctx)
-    role, old_role = Role(command.role), role_of(db, command.person)
+    role = Role(command.role)
+    old_role = role_of(db, command.person)
     if old_role is Role.ADMINISTRATOR and role is not old_role:
         _require_other_administrator(db, command.person)
     if role is Role.STUDENT:

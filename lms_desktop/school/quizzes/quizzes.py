@@ -299,7 +299,8 @@ def _apply_item_withdraw(db: Database, command: QuizItemWithdraw, ctx: CommandCo
 def _apply_attempt_grant(db: Database, command: AttemptGrant, ctx: CommandContext) -> RuleResult:
     quiz = require_assignment_staff(db, command.assignment, ctx)
     require_ever_enrolled(db, quiz.course, command.student)
-    settings, grant = _require_quiz(db, quiz.number), (quiz.number, command.student, command.number)
+    settings = _require_quiz(db, quiz.number)
+    grant = (quiz.number, command.student, command.number)
     db.execute("INSERT OR REPLACE INTO school_attempt_grants VALUES (?, ?, ?)", grant)
     if settings.exam_mode and command.number:
         db.execute(_ADMIT, (*grant[:2], ctx.timestamp))
@@ -333,7 +334,9 @@ def _apply_attempt_reopen(db: Database, command: AttemptReopen, ctx: CommandCont
 )
 def _apply_settings_edit(db: Database, command: QuizSettingsEdit, ctx: CommandContext) -> RuleResult:
     quiz = require_assignment_staff(db, command.assignment, ctx)
-    old, new, encoded = _require_quiz(db, quiz.number), command.settings, encode(command.settings)
+    old = _require_quiz(db, quiz.number)
+    new = command.settings
+    encoded = encode(command.settings)
     require(all(getattr(old, name) == getattr(new, name) for name in FIXED_SETTINGS), Outcome.INVALID)
     db.execute("UPDATE school_assignments SET quiz = ? WHERE assignment = ?", (encoded, quiz.number))
     for row in list_attempts(db, quiz.number):
@@ -353,7 +356,8 @@ def _apply_settings_edit(db: Database, command: QuizSettingsEdit, ctx: CommandCo
     erase=erase_items,
 )
 def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContext) -> RuleResult:
-    quiz, student = require_active_assignment(db, command.assignment), ctx.author
+    quiz = require_active_assignment(db, command.assignment)
+    student = ctx.author
     require(is_enrolled(db, quiz.course, student), Outcome.NOT_ENROLLED)
     require(not quiz.archived, Outcome.ASSIGNMENT_ARCHIVED)
     settings = _require_quiz(db, quiz.number)
@@ -401,7 +405,8 @@ def _require_attempt_left(db: Database, assignment: int, student: int) -> None:
 
 
 def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext) -> None:
-    settings, earlier = _require_quiz(db, assignment), list_attempts(db, assignment, student)
+    settings = _require_quiz(db, assignment)
+    earlier = list_attempts(db, assignment, student)
     number = next_attempt_number(earlier)
     if is_reopened(earlier):
         settings = replace(settings, minutes=earlier[-1].reopened_minutes)
@@ -483,7 +488,8 @@ def current_quiz_manifests(db: Database, now_ms: int, courses: Collection[int] |
                 SELECT 1 FROM school_attempts t
                 WHERE t.assignment = a.assignment AND t.submission IS NULL AND t.started > ?))
         ORDER BY r.due"""
-    due, started = now_ms - 14 * deadlines.DAY, now_ms - deadlines.DAY // 4
+    due = now_ms - 14 * deadlines.DAY
+    started = now_ms - deadlines.DAY // 4
     rows = db.execute(sql, (due, courses is None, str(list(courses or ())), started))
     return [manifest for row in rows for manifest in row if manifest is not None]
 
@@ -637,7 +643,8 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
     def numbers(selection: str) -> tuple[int, ...]:
         return tuple(row[0] for row in db.execute(f"SELECT {selection} WHERE assignment = ?", (assignment,)))
 
-    sitting, withdrawn = numbers("student FROM school_sittings"), numbers("item FROM school_withdrawn_items")
+    sitting = numbers("student FROM school_sittings")
+    withdrawn = numbers("item FROM school_withdrawn_items")
     grants = db.execute(
         "SELECT student, number FROM school_attempt_grants WHERE assignment = ?", (assignment,)
     )

@@ -227,7 +227,8 @@ def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int
         return None
     require(command.attempt is None and command.collected_from is None, Outcome.INVALID)
     if ctx.arrival is not None:
-        signer, arrived = ctx.arrival[0], min(ctx.arrival[1], ctx.timestamp)
+        signer = ctx.arrival[0]
+        arrived = min(ctx.arrival[1], ctx.timestamp)
         if proof_counts(db, signer, arrived, ctx.timestamp):
             return arrived
         if signer == command.machine:

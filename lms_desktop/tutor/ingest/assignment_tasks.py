@@ -101,7 +101,8 @@ def _extent(positions: Sequence[_Position]) -> tuple[int, int]:
 def _reassemble_pages(passages: Iterable[Passage]) -> Iterator[_Page]:
     for _, group in groupby(passages, lambda passage: (passage.file, passage.page)):
         parts = list(group)
-        text, starts = "", set[int]()
+        text = ""
+        starts = set[int]()
         for passage in parts:
             starts.update(len(text) + start for start, _ in passage.sentences)
             text += f"{passage.text} "
@@ -189,7 +190,8 @@ def find_referenced_task(question: str, candidates: Sequence[Task], *, explicit:
     if 0 in parts:
         letters = [word for word, after in pairwise(words) if after == ")"] if explicit else words
         return next((parts[0][word] for word in letters if word in parts[0]), None)
-    best_confidence, best_task = (2 if explicit else 0), None
+    best_confidence = 2 if explicit else 0
+    best_task = None
     for index, word in enumerate(words):
         number = int(word) if word.isdecimal() else _ORDINALS.get(word, 0)
         number = max(parts, default=0) if number < 0 else number
@@ -197,13 +199,16 @@ def find_referenced_task(question: str, candidates: Sequence[Task], *, explicit:
             letter = _part_letter(words[index + 1 :], parts[number])
             confidence = _reference_confidence(words, index, letter)
             if confidence > best_confidence:
-                best_confidence, best_task = confidence, parts[number][letter]
+                best_confidence = confidence
+                best_task = parts[number][letter]
     return best_task
 
 
 def _reference_confidence(words: Sequence[str], index: int, letter: str) -> int:
     """Rate from 0 (not a reference) to 4 how clearly `words[index]` refers to a task."""
-    word, before, after = words[index], words[:index][::-1], words[index + 1 :]
+    word = words[index]
+    before = words[:index][::-1]
+    after = words[index + 1 :]
     neighbours = [next((token for token in side if token not in ".:#"), "") for side in (before, after)]
     if neighbours[0] in _NUMBER_PREFIXES or any(token[:_STEM_LENGTH] in _TASK_STEMS for token in neighbours):
         return 4

@@ -87,7 +87,8 @@ def _starts_block(previous: str, line: str, width: float) -> bool:
         return previous[0] != line[0]
     if CELL_MARK in (previous[0], line[0]):
         return True
-    previous, line = normalize_whitespace(previous), normalize_whitespace(line)
+    previous = normalize_whitespace(previous)
+    line = normalize_whitespace(line)
     if _BULLET.match(line):
         return True
     if previous.endswith(_CONTINUATION_CHARS) and "://" not in previous.rpartition(" ")[2]:
@@ -262,7 +263,8 @@ def chunk_page(document: int, page: int, text: str) -> list[Passage]:
     marked = mark_breaks(text)
     plain = marked.replace(BLOCK_BREAK, " ").replace(LINE_BREAK, " ")
     chunks = []
-    offsets, consumed = visible_offsets(text), 0
+    offsets = visible_offsets(text)
+    consumed = 0
     for sentences in _group_sentences(marked, split_sentences(marked)):
         start, end = sentences[0][0], sentences[-1][1]
         spans = tuple((first - start, last - start) for first, last in sentences)
@@ -308,7 +310,8 @@ def _join_hyphenated(pages: Mapping[int, str]) -> dict[int, str]:
 def _group_sentences(marked: str, sentences: Sequence[Span]) -> list[list[Span]]:
     """Group sentences into passages of similar length, preferring to split at block boundaries."""
     groups: list[list[Span]] = []
-    first, target_length = 0, 0.0
+    first = 0
+    target_length = 0.0
     for start, end in sentences:
         starts_block = start > 0 and marked[start - 1] == BLOCK_BREAK
         reached = start + 0.3 * target_length if starts_block else (start + end) / 2
@@ -351,7 +354,8 @@ def _find_boilerplate(pages: Collection[Sequence[str]]) -> list[set[int]]:
     """
     page_counts = Counter(line for lines in pages for line in set(lines) if _TWO_LETTERS.search(line))
     threshold = max(_MIN_BOILERPLATE_PAGES, len(pages) / 2)
-    boilerplate, page_numbers = [], []
+    boilerplate = []
+    page_numbers = []
     for lines in pages:
         repeated = {index for index, line in enumerate(lines) if page_counts[line] >= threshold}
         rest = [index for index, line in enumerate(lines) if line and index not in repeated]

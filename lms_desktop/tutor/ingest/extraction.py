@@ -231,7 +231,9 @@ class ExtractionJob:
             case {"problem": str(problem)}:
                 self._problem = problem
             case {"count": int(count), "truncated": bool(is_truncated)} if count > 0:
-                self._page_count, self._is_truncated, self._problem = count, is_truncated, ""
+                self._page_count = count
+                self._is_truncated = is_truncated
+                self._problem = ""
             case {"page": int(number), "text": str(text), "scanned": bool(is_scanned)} if (
                 0 < number <= MAX_PAGES
             ):

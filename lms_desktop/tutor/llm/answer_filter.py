@@ -145,13 +145,15 @@ class AnswerFilter:
         )
         stops = [position for stop in _STOP_SEQUENCES if (position := text.find(stop)) >= 0]
         if stops:
-            text, is_final = text[: min(stops)], True
+            text = text[: min(stops)]
+            is_final = True
         masked = _BLOCK.sub(lambda block: "X" * len(block[0]), text)  # a block is never split
         spans = split_sentences(masked.replace("\n", BLOCK_BREAK))
         for _, end in spans if is_final else spans[:-1]:
             ends_line = masked[end : end + 1] in ("", "\n") and masked[end - 1] != ":"
             if end > self._consumed and (ends_line or _SENTENCE_END.search(masked, end - 5, end)):
-                start, self._consumed = self._consumed, end
+                start = self._consumed
+                self._consumed = end
                 yield text[start:end]
         rest = _BLOCK.sub("", text[self._consumed :])
         if stops or len(rest) > MAX_SENTENCE_CHARS or (_WORD.search(rest) and _REPETITION.search(rest)):
@@ -171,7 +173,8 @@ class AnswerFilter:
 
     def _is_expected_language(self, text: str) -> bool:
         """Return whether the text is in the language of the question, judging by stop words."""
-        expected, detected = detect_language(self._question), detect_language(text)
+        expected = detect_language(self._question)
+        detected = detect_language(text)
         if len(text) < _MIN_LANGUAGE_CHARS and text.isascii():
             return True
         if expected == "en":  # also the fallback for undetected languages, so accept the course's too

@@ -273,7 +273,8 @@ class AnswerGenerator:
             self._report(ready_report(self.backend, problem))
 
     def _count_time(self) -> None:
-        previous, self._timed_at = self._timed_at, self._clock()
+        previous = self._timed_at
+        self._timed_at = self._clock()
         if self._queue.load[1]:
             self._busy_s += self._timed_at - previous
             self._silent_s += self._timed_at - previous

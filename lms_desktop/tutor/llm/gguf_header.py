@@ -23,7 +23,8 @@ BLOCK_SIZES: Final = {
 """(weights, bytes) per block, by ggml tensor type."""
 
 _MAX_DIMENSIONS: Final = 4
-_STRING, _ARRAY = 8, 9
+_STRING = 8
+_ARRAY = 9
 _SCALARS: Final = {0: "B", 1: "b", 2: "H", 3: "h", 4: "I", 5: "i", 6: "f", 7: "?", 10: "Q", 11: "q", 12: "d"}
 
 
@@ -46,7 +47,8 @@ def read_gguf_header(path: Path) -> GgufHeader:
         reader = _HeaderReader(file.read(MAX_HEADER_BYTES))
     if reader.take(4) != b"GGUF" or reader.scalar("I") not in (2, 3):
         raise ValueError("not a GGUF file")
-    tensors, entries = reader.count("Q", MAX_ENTRIES), reader.count("Q", MAX_ENTRIES)
+    tensors = reader.count("Q", MAX_ENTRIES)
+    entries = reader.count("Q", MAX_ENTRIES)
     metadata = {reader.value(_STRING): reader.value(reader.scalar("I")) for _ in range(entries)}
     parameters = data_bytes = 0
     for _ in range(tensors):
@@ -69,7 +71,8 @@ class _HeaderReader:
         self.offset = 0
 
     def take(self, length: int) -> bytes:
-        start, self.offset = self.offset, self.offset + length
+        start = self.offset
+        self.offset = self.offset + length
         if self.offset > len(self._data):
             raise ValueError("the header is truncated or too large")
         return self._data[start : self.offset]
@@ -87,7 +90,8 @@ class _HeaderReader:
             return self.scalar(_SCALARS[kind])
         if kind == _STRING:
             return self.take(self.scalar("Q")).decode(errors="replace")
-        item_kind, length = self.scalar("I"), self.scalar("Q")
+        item_kind = self.scalar("I")
+        length = self.scalar("Q")
         if kind == _ARRAY and item_kind == _STRING:
             for _ in range(length):
                 self.take(int.from_bytes(self.take(8), "little"))

@@ -164,7 +164,8 @@ def contradicts(first: str, second: str) -> bool:
     )
     if first_negated & second_affirmed or second_negated & first_affirmed:
         return True
-    first_words, second_words = set(_tokenize(first)), set(_tokenize(second))
+    first_words = set(_tokenize(first))
+    second_words = set(_tokenize(second))
     return any(
         first_words & antonyms and second_words & antonyms and not first_words & second_words & antonyms
         for antonyms in _load_lexicon()[1:]
@@ -173,7 +174,8 @@ def contradicts(first: str, second: str) -> bool:
 
 def _split_by_negation(sentence: str) -> tuple[set[str], set[str]]:
     """Return the negated and the affirmed stems of a sentence."""
-    negated, stems = set(), set()
+    negated = set()
+    stems = set()
     for clause in _CLAUSE_BOUNDARY.split(_PSEUDO_NEGATION.sub("", sentence.lower())):
         words = _tokenize(clause)
         position = next(

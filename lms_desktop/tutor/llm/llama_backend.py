@@ -55,7 +55,8 @@ class LlamaBackend(Backend):
     def __init__(self, name: str, file: Path, context_length: int) -> None:
         threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
         self.device = CPU_DEVICE
-        self.name, self.slots = name, max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads))
+        self.name = name
+        self.slots = max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads))
         self.prefix_caches = self.slots
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         api_key = secrets.token_urlsafe()

@@ -22,7 +22,8 @@ def main(model: str, context_length: int, slots: int, threads: int) -> int:
     params.offline = True
     params.ui = params.endpoint_slots = False
     params.verbosity = 1  # errors only
-    params.n_parallel, params.n_ctx = slots, slots * context_length
+    params.n_parallel = slots
+    params.n_ctx = slots * context_length
     params.n_batch = params.n_ubatch = BATCH_TOKENS
     params.cpuparams.n_threads = params.cpuparams_batch.n_threads = threads
     params.cache_ram_mib = 0  # by default, old prompts take up to 8 GB

@@ -234,7 +234,8 @@ def take_inventory(tutor_dir: Path, extra: Sequence[ModelOption] = ()) -> ModelI
     installed = model_store.list_models(tutor_dir)
     options = [*extra, *(_installed_option(tutor_dir / "models" / name) for name in installed)]
     options += [_catalogue_option(name) for name in LANGUAGE_MODELS if name not in installed]
-    memory, gpu_bytes = psutil.virtual_memory().total, gpu_memory()
+    memory = psutil.virtual_memory().total
+    gpu_bytes = gpu_memory()
     active = model_store.active_model_path(tutor_dir)
     existing = next(path for path in (tutor_dir, *tutor_dir.absolute().parents) if path.exists())
     return ModelInventory(
@@ -297,7 +298,8 @@ def run_job(folder: str, action: str, source: str) -> int:
 
     Reports go to stdout. If the node dies, the next one fails and ends this process.
     """
-    tutor_dir, extra = Path(folder), []
+    tutor_dir = Path(folder)
+    extra = []
     try:
         match ModelAction(action):
             case ModelAction.LOOK_UP if source not in (*LANGUAGE_MODELS, *model_store.list_models(tutor_dir)):

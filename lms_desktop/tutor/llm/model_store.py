@@ -155,7 +155,8 @@ def _inspect_gguf(path: Path, name: str) -> ModelInfo:
         )
     architecture = str(header.metadata.get("general.architecture"))[:60]
     config = {key: header.metadata.get(f"{architecture}.{field}") for key, field in _GGUF_FIELDS.items()}
-    context, size = _validate_context_length(name, config), path.stat().st_size
+    context = _validate_context_length(name, config)
+    size = path.stat().st_size
     memory = size + 2 * MAX_CPU_SLOTS * _kv_cache_elements(config) + GGUF_OVERHEAD_BYTES
     return ModelInfo(name, architecture, header.parameters, size, context, True, memory)
 

@@ -160,7 +160,8 @@ def candidate_prompts(
     turns = [
         (sanitize(asked)[:MAX_HISTORY_CHARS], sanitize(reply)[:MAX_HISTORY_CHARS]) for asked, reply in history
     ]
-    question, excerpts = sanitize(question), [sanitize(passage) for passage in passages]
+    question = sanitize(question)
+    excerpts = [sanitize(passage) for passage in passages]
     while True:
         text = build_completion_prompt(question, turns, excerpts)
         if len(text) <= MAX_PROMPT_CHARS:

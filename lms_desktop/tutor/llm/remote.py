@@ -107,7 +107,8 @@ class RemoteBackend(Backend):
     """Generates answers on a model server, which may be silent for `timeout_s` (None: no limit)."""
 
     def __init__(self, config: EndpointConfig, timeout_s: float | None = READ_TIMEOUT_S) -> None:
-        self.name, self.slots = config.model, SLOTS
+        self.name = config.model
+        self.slots = SLOTS
         self._config = config
         self._timeout = httpx2.Timeout(timeout_s, connect=CONNECT_TIMEOUT_S)
         self._tls = httpx2.create_ssl_context()
@@ -153,9 +154,11 @@ class RemoteBackend(Backend):
 
     async def _request(self, path: str, body: dict[str, Any] | None) -> AsyncGenerator[bytes, None]:
         """Yield a response body. Proxies and redirects are ignored, as they could lead out of the school."""
-        config, size = self._config, 0
+        config = self._config
+        size = 0
         headers = {"Authorization": f"Bearer {config.api_key}"} if config.api_key else {}
-        method, url = "POST" if body else "GET", f"{config.address}/v1/{path}"
+        method = "POST" if body else "GET"
+        url = f"{config.address}/v1/{path}"
         try:
             await _check_address(config)
             async with (

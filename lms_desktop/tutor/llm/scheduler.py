@@ -21,9 +21,13 @@ MAX_WAIT_S: Final = 30.0
 _INITIAL_DURATION_S: Final = 10.0  # estimate until an answer has been timed
 _DURATION_SMOOTHING: Final = 0.2  # weight in the exponential moving average
 
-CANCELLED, DEADLINE, INTERRUPTED, TOO_LONG = "cancelled", "deadline", "interrupted", "too_long"
+CANCELLED = "cancelled"
+DEADLINE = "deadline"
+INTERRUPTED = "interrupted"
+TOO_LONG = "too_long"
 OUT_OF_MEMORY = "out_of_memory"
-COMPLETE, LENGTH = "complete", "length"
+COMPLETE = "complete"
+LENGTH = "length"
 
 
 @dataclass(slots=True, eq=False)

@@ -119,7 +119,8 @@ class TransformersBackend(Backend):
         model = _load_weights(folder, device)
         if len(self._tokenizer) > model.get_input_embeddings().num_embeddings:
             raise BackendError(translatable("the tokenizer does not match the model"))
-        self.name, self.slots = info.name, _count_slots(model, context_length)
+        self.name = info.name
+        self.slots = _count_slots(model, context_length)
         self.device = torch.cuda.get_device_name() if device == "cuda" else CPU_DEVICE
         self.follows_instructions = bool(self._tokenizer.chat_template)
         self.prefix_caches = int(self.follows_instructions)
@@ -178,7 +179,9 @@ class TransformersBackend(Backend):
         tokens = encode_prompt(self._tokenizer, prompt)
         if len(tokens) > self._max_prompt_tokens:
             raise PromptTooLongError
-        request_id, outputs, emitted = uuid.uuid4().hex, asyncio.Queue[Any](), 0
+        request_id = uuid.uuid4().hex
+        outputs = asyncio.Queue[Any]()
+        emitted = 0
         loop = asyncio.get_running_loop()
         self._listeners[request_id] = lambda result: loop.call_soon_threadsafe(outputs.put_nowait, result)
         is_finished = False

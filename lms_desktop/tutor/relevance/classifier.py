@@ -225,7 +225,8 @@ class RelevanceClassifier:
         intent_probs = all_probs[-1 if is_short and not (is_distress or is_request) else 0]
         # chat is off topic regardless of the previous question
         if _chat_probability(intent_probs) >= _MIN_CONFIDENCE:
-            texts, vectors = texts[:1], vectors[:1]
+            texts = texts[:1]
+            vectors = vectors[:1]
         similarities = _top_k_similarities(vectors, self._course)
         features = self._features(texts[0], similarities[0], similarities[-1], intent_probs)
         follow_up_prob = (
@@ -267,7 +268,8 @@ class RelevanceClassifier:
         if nearest is not None and nearest.document in request.closed:  # closed documents are never quoted
             nearest = None
             if verdict is not AnswerStatus.DECLINED and reason not in RECORD_LOOKUP_REASONS:
-                verdict, reason = AnswerStatus.DECLINED, RelevanceReason.CLOSED
+                verdict = AnswerStatus.DECLINED
+                reason = RelevanceReason.CLOSED
         decision = RelevanceChecked(
             verdict, logit_to_permille(logit), logit_to_permille(threshold), reason, nearest
         )

@@ -116,7 +116,8 @@ class TokenTable:
         with self._path.open("rb") as file:
             header_size = int.from_bytes(file.read(8), "little")
             table = json.loads(file.read(header_size))[_TOKEN_TABLE]
-        self._start, self._width = 8 + header_size + table["data_offsets"][0], table["shape"][1]
+        self._start = 8 + header_size + table["data_offsets"][0]
+        self._width = table["shape"][1]
         self._scales = load_tensor(folder, _TOKEN_SCALES)
 
     def lookup(self, token_ids: Sequence[int]) -> FloatArray:

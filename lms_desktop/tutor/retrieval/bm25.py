@@ -63,7 +63,8 @@ class Bm25Index:
         totals = np.zeros(self._count, np.float32)
         for ngrams in map(ngram_hashes, words):
             terms = np.array(ngrams, np.uint32)
-            starts, ends = self._terms.searchsorted(terms), self._terms.searchsorted(terms, "right")
+            starts = self._terms.searchsorted(terms)
+            ends = self._terms.searchsorted(terms, "right")
             for start, end in zip(starts.tolist(), ends.tolist(), strict=True):
                 if end > start:
                     idf = math.log((self._count + 1) / (end - start + 0.5), self._count + 1)

@@ -209,7 +209,8 @@ class IndexStore:
                 "AS belongs USING (content) ORDER BY belongs.document, file, page, passage LIMIT ?",
                 (course, MAX_PASSAGES_PER_COURSE),
             ).fetchall()
-        passages, matrices = [], []
+        passages = []
+        matrices = []
         try:
             for document, page, start, layout, sentences, times, vectors, file in rows:
                 offsets = np.frombuffer(sentences, "<i4").reshape(-1, 2)
@@ -321,7 +322,9 @@ class IndexStore:
 
     def _extract(self, content: _Content) -> Generator[bool, None, ExtractedText | None]:
         """Fill in `content.pages`, yielding like `_index_content`. Return None if the file is not local."""
-        path, sha256, is_text = Path(content.path), content.key[1:], content.key.startswith(_TEXT_KEY_PREFIX)
+        path = Path(content.path)
+        sha256 = content.key[1:]
+        is_text = content.key.startswith(_TEXT_KEY_PREFIX)
         extracted = yield from _run_job(content, ExtractionJob(path, sha256, self._cache))
         if extracted is None:
             return None
@@ -520,7 +523,8 @@ def _batches(passages: Iterable[Passage]) -> Iterator[list[Passage]]:
         characters += len(passage.text)
         if characters >= BATCH_CHARS:
             yield batch
-            batch, characters = [], 0
+            batch = []
+            characters = 0
     if batch:
         yield batch
 

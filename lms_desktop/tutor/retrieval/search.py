@@ -127,7 +127,8 @@ def source_sentence_vectors(course: CourseIndex, sources: Sequence[QuotedPassage
 
 def quotable_sentences(passage: Passage) -> list[int]:
     """Return the indices of a passage's explanations, and of any single question that introduces one."""
-    skipped, count = passage.non_answers, len(passage.sentences)
+    skipped = passage.non_answers
+    count = len(passage.sentences)
     return [
         index
         for index in range(count)
@@ -147,7 +148,8 @@ def _answer_weights(hit: Hit, texts: Sequence[str], quotable: Collection[int]) -
     some of its weight to the next one, and a heading, a question or the opening of a list passes more than
     it has: a definition under its title beats a later mention.
     """
-    weights, passed = [], 0.0
+    weights = []
+    passed = 0.0
     for index, (text, score) in enumerate(zip(texts, hit.sentence_scores, strict=True)):
         own, passed = (math.exp(score / _TEMPERATURE), passed) if index in quotable else (0.0, 0.0)
         weight = own + passed
@@ -159,7 +161,8 @@ def _answer_weights(hit: Hit, texts: Sequence[str], quotable: Collection[int]) -
 
 def _extract_quote(hit: Hit) -> QuotedPassage:
     """Quote the run of sentences, within one section, that is likeliest to hold the answer."""
-    passage, spans = hit.passage, hit.passage.sentences
+    passage = hit.passage
+    spans = hit.passage.sentences
     quotable = quotable_sentences(passage)
     explanations = [index for index in quotable if index not in passage.non_answers]
     texts = passage.sentences_with_lines()

@@ -191,7 +191,8 @@ class StudyHelp:
 
     def _on_pages(self, parts: Sequence[Part], wanted: Reference) -> list[Part]:
         """Narrow the parts to the wanted pages, if any, and drop those without text."""
-        pages, passages = wanted.pages, self.index.passages
+        pages = wanted.pages
+        passages = self.index.passages
         narrowed = (
             replace(part, rows=tuple(row for row in part.rows if not pages or passages[row].page in pages))
             for part in parts
@@ -230,7 +231,8 @@ class StudyHelp:
 
     def _find_passage(self, question: ReviewQuestion) -> QuotedPassage:
         """Return the passage that best answers a question, or else its own page without a quote."""
-        stem, asked = question.stem, question.quote
+        stem = question.stem
+        asked = question.quote
         if stem not in self.review_passages:
             own_page = QuotedPassage(asked.document, asked.page, "", 0, asked.file)
             quotes = (quote for quote in self.search(stem) if stem not in quote.quote)

@@ -42,7 +42,8 @@ def build_outline(documents: Sequence[Document], passages: Sequence[Passage]) ->
     parts = []
     for document in sorted(documents, key=_natural_key):
         if document.kind != "assignment":
-            section, title = parse_reference(document.section), parse_reference(document.title)
+            section = parse_reference(document.section)
+            title = parse_reference(document.title)
             files = {file.number: file.name for file in document.files}
             for file, file_name in (
                 ({0: ""} if rows[document.document, 0] else {}) | files or {0: ""}
@@ -93,7 +94,8 @@ def _match_numbers(wanted: Reference, parts: Sequence[Part], passages: Sequence[
 
 
 def _rows_under_heading(wanted: Reference, part: Part, passages: Sequence[Passage]) -> tuple[int, ...]:
-    rows, is_inside = [], False
+    rows = []
+    is_inside = False
     for row in part.rows:
         headings = _NUMBERED_HEADING.findall(passages[row].layout)
         if 0 < len(headings) <= 2:  # more are a table of contents

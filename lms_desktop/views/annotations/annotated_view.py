@@ -104,7 +104,8 @@ class AnnotatedView(QWidget):
 
     def _export(self, action: Callable[[str, FetchBytes], None]) -> None:
         async def fetch() -> bytes:
-            data, path = await self.file.data(), self.file.path
+            data = await self.file.data()
+            path = self.file.path
             return await export_annotated_pdf(path[-1], data, [a for a in self.annotations if a.path == path])
 
         stem = PurePosixPath(portable_file_name(self.file.export_name)).stem
@@ -132,7 +133,8 @@ class AnnotatedView(QWidget):
     def _update(self) -> None:
         shown = {self.selected.id: self.selected} if self.selected else {}
         shown |= {annotation.id: annotation for annotation in self.annotations}
-        numbered, path = number_annotations(shown.values()), self.file.path
+        numbered = number_annotations(shown.values())
+        path = self.file.path
         self.list.set_annotations(numbered, path, self.file.format_name)
         if self.layer is not None:
             in_file = [entry for entry in numbered if entry[1].path == path]

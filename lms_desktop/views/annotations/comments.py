@@ -14,7 +14,8 @@ from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import Card, ElidedLabel, button, hbox, label, named
 from lms_desktop.views.widgets.dialogs import text_edit
 
-CARD_WIDTH, LIST_WIDTH = 300, 260
+CARD_WIDTH = 300
+LIST_WIDTH = 260
 
 
 class CommentCard(Card):

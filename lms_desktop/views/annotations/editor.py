@@ -54,7 +54,9 @@ class AnnotationEditor(QWidget):
 
     def __init__(self, page: Page, view: AnnotatedView, assignment: int) -> None:
         super().__init__()
-        self._context, self._tasks, self._view = page.context, page.tasks, view
+        self._context = page.context
+        self._tasks = page.tasks
+        self._view = view
         self.store = annotation_store(page.session, assignment)
         self.notice = label("", "small", wrap=True)
         self.notice.hide()
@@ -216,7 +218,8 @@ class AnnotationEditor(QWidget):
 
     def _change(self, annotation: Annotation, *, delete: bool = False, merge: bool = False) -> bool:
         """Apply an undoable edit and return whether it changed anything. `merge` extends the last step."""
-        student, before = self._students[annotation.submission], self._stored(annotation)
+        student = self._students[annotation.submission]
+        before = self._stored(annotation)
         delete = delete or (annotation.needs_text and not annotation.text)
         if before == (None if delete else annotation):
             return False
@@ -235,7 +238,8 @@ class AnnotationEditor(QWidget):
         self._update()
 
     def _update(self) -> None:
-        version, layer = self._version, self._view.layer
+        version = self._version
+        layer = self._view.layer
         annotations = []
         if version is not None:
             self._students[version.submission] = version.student
@@ -244,7 +248,8 @@ class AnnotationEditor(QWidget):
         if layer is not None:
             layer.tool = self._tool
             layer.new_annotation = partial(self._new_annotation, version.submission) if version else None
-        can_annotate, has_pages = version is not None and layer is not None, isinstance(layer, PageLayer)
+        can_annotate = version is not None and layer is not None
+        has_pages = isinstance(layer, PageLayer)
         for tool, tool_button in self._tool_buttons.items():
             tool_button.setEnabled(can_annotate and (has_pages or tool in (None, AnnotationKind.COMMENT)))
             tool_button.setChecked(can_annotate and tool is (self._tool if has_pages else None))
@@ -255,7 +260,8 @@ class AnnotationEditor(QWidget):
         self._update_notice(version, {annotation.submission for annotation in annotations})
 
     def _update_notice(self, version: SubmissionRow | None, annotated: set[int]) -> None:
-        row, sentences = self._row, []
+        row = self._row
+        sentences = []
         if row is not None and version is not None and row.student == version.student:
             annotated = annotated - {version.submission}
             if other := next((other for other in row.versions if other.submission in annotated), None):

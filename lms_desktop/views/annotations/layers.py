@@ -55,7 +55,8 @@ class AnnotationLayer(QObject):
 
     def set_annotations(self, numbered: Sequence[tuple[int, Annotation]], selected: int = 0) -> None:
         """Show annotations with their comment numbers, and outline the one whose ID is `selected`."""
-        self._numbered, self._selected = numbered, selected
+        self._numbered = numbered
+        self._selected = selected
         self.viewport.update()
 
     def bounds(self, annotation: Annotation) -> QRectF:
@@ -138,7 +139,8 @@ class PageLayer(AnnotationLayer):
     def add_comment(self) -> None:
         """Start a comment at the top left of the visible part of the current page."""
         if self.new_annotation is not None:
-            page, step = self._canvas.page, 3 * PIN_RADIUS_PX
+            page = self._canvas.page
+            step = 3 * PIN_RADIUS_PX
             position = (self._canvas.paper_rect(page) & QRectF(self.viewport.rect())).topLeft()
             position += QPointF(step, step)
             while self._pin_at(position) is not None:
@@ -187,7 +189,8 @@ class PageLayer(AnnotationLayer):
 
     def _to_page(self, page: int, positions: Iterable[QPointF]) -> tuple[Point, ...]:
         """Convert viewport positions to stored coordinates, clamped to the paper."""
-        paper, inverse = self._canvas.paper_rect(page), self._canvas.page_transform(page).inverted()[0]
+        paper = self._canvas.paper_rect(page)
+        inverse = self._canvas.page_transform(page).inverted()[0]
         points = []
         for position in positions:
             x = min(max(position.x(), paper.left()), paper.right())
@@ -207,7 +210,8 @@ class PageLayer(AnnotationLayer):
             self.clicked.emit(pin)
             for page in self._canvas.visible_pages():
                 if pin is None and self._canvas.paper_rect(page).contains(position):
-                    points, self._last_position = self._to_page(page, [position]), position
+                    points = self._to_page(page, [position])
+                    self._last_position = position
                     self._drawing = replace(self.new_annotation(self.tool), page=page, points=points)
         elif self._drawing is not None:
             drawing = self._drawing = self._extend(self._drawing, position)
@@ -291,7 +295,8 @@ class LineLayer(AnnotationLayer):
     def add_comment(self) -> None:
         """Start a comment on the selected lines, or on the cursor's line."""
         if self.new_annotation is not None:
-            cursor, document = self._view.textCursor(), self._view.document()
+            cursor = self._view.textCursor()
+            document = self._view.document()
             start = cursor.selectionStart()
             first, last = (
                 document.findBlock(at).blockNumber() for at in (start, max(cursor.selectionEnd() - 1, start))

@@ -183,7 +183,8 @@ class EditCohortDialog(Dialog):
         self.submit_button.setEnabled(True)
 
     async def _save(self) -> None:
-        title, selected = " ".join(self._title.text().split()), set(self.choices.selected_people())
+        title = " ".join(self._title.text().split())
+        selected = set(self.choices.selected_people())
         if not title:
             raise InvalidInputError(_("Enter a name for the class."))
         await api.check_title_available(self._session, title, self._cohort)

@@ -64,7 +64,8 @@ class AnnouncementCard(Card):
         self, item: AnnouncementRow, context: PageContext, *corner: QWidget, origin: str = ""
     ) -> None:
         super().__init__(gap=6)
-        now, zone = now_ms(), context.zone
+        now = now_ms()
+        zone = context.zone
         byline = [origin, item.author_name, format_datetime(item.timestamp, zone, now)]
         if item.edited is not None:
             byline.append(_("edited {time}").format(time=format_datetime(item.edited, zone, now)))
@@ -143,7 +144,9 @@ class AnnouncementDialog(PublishDialog):
         FormAutosave(self, context, self.publisher.autosave_key)
 
     async def submit_form(self) -> None:
-        title, session, old = self.require_text(self.title, _("a title")), self.session, self._item
+        title = self.require_text(self.title, _("a title"))
+        session = self.session
+        old = self._item
         content = replace(self._initial, title=title, text=self.text.value())
         if not isinstance(old, AnnouncementRow) and self.course:
             await self.publisher.publish_or_save(content)
@@ -241,7 +244,8 @@ class AnnouncementList(QWidget):
         AnnouncementDialog(self, self._page.context, self._course, item, self._page.refresh).open()
 
     def _toggle_published(self, item: AnnouncementRow) -> None:
-        page, session = self._page, self._page.session
+        page = self._page
+        session = self._page.session
 
         async def toggle() -> None:
             number = item.announcement
@@ -283,9 +287,11 @@ class CourseAnnouncementsPage(Page):
 
     async def load(self) -> None:
         details = await courses_api.load_course_details(self.session, course=self._course)
-        items, drafts = details.announcements, details.drafts
+        items = details.announcements
+        drafts = details.drafts
         if self._is_student_view:
-            items, drafts = tuple(replace(row, new=False) for row in items if not row.withdrawn), ()
+            items = tuple(replace(row, new=False) for row in items if not row.withdrawn)
+            drafts = ()
         clear_layout(self._draft_rows.box)
         for draft in drafts:
             if isinstance(draft.content, Announcement):
@@ -294,11 +300,9 @@ class CourseAnnouncementsPage(Page):
         self.list.show_announcements(items, can_edit=details.can_edit and not self._is_student_view)
 
     def _build_draft_row(self, draft: Draft[Any]) -> QWidget:
-        title, name, scheduled_at = (
-            draft.content.title,
-            f"course.draft.{draft.number}",
-            draft.row.scheduled_at,
-        )
+        title = draft.content.title
+        name = f"course.draft.{draft.number}"
+        scheduled_at = draft.row.scheduled_at
         summary = [
             _("Draft") if scheduled_at is None else format_schedule(scheduled_at, self.context.zone),
             _("by {name}").format(name=draft.row.author_name),

@@ -55,7 +55,8 @@ class CoursePage(Page):
         self._course = self.course_id = route.key
         self._is_student_view = route.name == "student_view"
         self._tile = IconTile("book", size=44)
-        self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "small")
+        self._title = ElidedLabel("", "title")
+        self._subtitle = ElidedLabel("", "small")
         self._copy_notice = Banner(
             "", "accent", button(_("&Copy to a new term ..."), "course.copy", on_click=self._copy_course)
         )

@@ -88,7 +88,8 @@ class CourseDialog(FormDialog):
         FormAutosave(self, context, str(self.course or "new"))
 
     async def submit_form(self) -> None:
-        title, code = self.require_text(self.title, _("a title")), self.require_text(self.code, _("a code"))
+        title = self.require_text(self.title, _("a title"))
+        code = self.require_text(self.code, _("a code"))
         content = replace(
             self._initial,
             title=title,
@@ -467,7 +468,8 @@ class CopyCourseDialog(FormDialog):
     def __init__(
         self, parent: QWidget, context: PageContext, course: int, on_done: Callable[[int], None]
     ) -> None:
-        title, submit_text = _("Copy course to a new term"), _("Co&py course")
+        title = _("Copy course to a new term")
+        submit_text = _("Co&py course")
         super().__init__(
             parent, context, "copy_dialog", title, submit_text, lambda: on_done(self.new_course_id)
         )
@@ -569,7 +571,8 @@ class CopyCourseDialog(FormDialog):
         plan = self._plan
         if plan is None:
             return
-        materials, assignments = len(plan.materials), len(plan.assignments)
+        materials = len(plan.materials)
+        assignments = len(plan.assignments)
         comments = len(plan.comments) if self.comments.isChecked() else 0
         parts = [
             ngettext("{n} material", "{n} materials", materials).format(n=materials),

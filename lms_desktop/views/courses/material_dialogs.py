@@ -218,7 +218,8 @@ class MaterialFilesDialog(PublishDialog):
         clear_layout(self._rows)
         self._titles = []
         for number, material in enumerate(self._materials, 1):
-            count, size = sum(not file.is_folder for file in material.files), format_size(material.size)
+            count = sum(not file.is_folder for file in material.files)
+            size = format_size(material.size)
             name = material.files[0].file.name if count == 1 else material.title
             title = _("Title of {name}").format(name=name)
             self._titles.append(
@@ -363,7 +364,8 @@ class EditFilesDialog(PublishDialog):
         FormAutosave(self, context, self.publisher.autosave_key)
 
     async def submit_form(self) -> None:
-        old, title = self._old, self.require_text(self.title, _("a title"))
+        old = self._old
+        title = self.require_text(self.title, _("a title"))
         if not (self.files.existing or self.files.paths):
             raise InvalidInputError(_("Choose at least one file."))
         solutions = self.solutions.value

@@ -58,11 +58,9 @@ class _CourseChoice(QWidget):
         self, name: str, row: CourseRow, zone: str, due: Callable[[], int] | None, *, can_schedule: bool
     ) -> None:
         super().__init__()
-        self.course, self.title, self._default_due = (
-            row.course,
-            f"{row.content.title} ({row.content.code})",
-            due,
-        )
+        self.course = row.course
+        self.title = f"{row.content.title} ({row.content.code})"
+        self._default_due = due
         self.box = check_box(name, escape_mnemonics(self.title))
         self.box.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)  # long titles
         self.due = OptionalDueDateEdit(
@@ -160,7 +158,9 @@ class OtherCoursesField(QWidget):
     ) -> None:
         super().__init__()
         self.setObjectName(f"{prefix}.courses")
-        self._context, self._course, self._due = context, course, due
+        self._context = context
+        self._course = course
+        self._due = due
         self._can_schedule = not is_quiz or supports_quiz_drafts(context.session)
         self.choices: dict[int, _CourseChoice] = {}
         self._rows = vbox(gap=2)
@@ -225,7 +225,9 @@ class PostDialog(Dialog):
     ) -> None:
         title = _("Post “{title}” to other courses").format(title=item.title)
         super().__init__(parent, "post", title, _("&Post"), context.messages, risk="visible", width=620)
-        self._session, self._item, due = context.session, item, item.due
+        self._session = context.session
+        self._item = item
+        due = item.due
         self._field = OtherCoursesField(
             "post", context, item.course, None if due is None else lambda: due, is_quiz=item.is_quiz
         )
@@ -250,7 +252,8 @@ class PostDialog(Dialog):
     async def _post(self) -> None:
         if not (targets := self._field.targets()):
             raise InvalidInputError(_("Select at least one course."))
-        failed, notes = [], []
+        failed = []
+        notes = []
         for target in targets:
             choice = self._field.choices[target.course]
             choice.outcome.set_message(_("Posting ..."))

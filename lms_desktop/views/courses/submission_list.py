@@ -478,7 +478,8 @@ class SubmissionListPage(StudentListPage):
 
     def _show_submission_list(self, submission_list: SubmissionList) -> None:
         self.submission_list = submission_list
-        content, statuses = submission_list.row.content, submission_list.statuses
+        content = submission_list.row.content
+        statuses = submission_list.statuses
         self.refresh_after(time for status in statuses for time in status.availability.transitions)
         summary = _("{missing} of {students} not submitted.").format(
             missing=sum(status.is_outstanding for status in statuses),

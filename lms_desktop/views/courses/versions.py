@@ -136,7 +136,8 @@ class RevisionPage(FilesPage):
 
 def _format_details(version: Version) -> str:
     """Return the revision's author, points, attachments and the start of its text."""
-    parts, content = [_("By {name}").format(name=version.name)], version.content
+    parts = [_("By {name}").format(name=version.name)]
+    content = version.content
     if isinstance(content, Assignment):
         parts.append(format_grading(content))
     if content.files:

@@ -88,7 +88,8 @@ class CourseworkActions:
         self._page.context.navigate(Route("coursework", self._work.course, _("Draft"), plan_id))
 
     async def _run(self, action: Callable[[PlanActions, Sequence[PlanItem]], Awaitable[None]]) -> None:
-        page, course = self._page, self._work.course
+        page = self._page
+        course = self._work.course
         plan = await load_plan(self._session, course)
         if item := plan.find(self._work.plan_id):
             await action(

@@ -34,7 +34,8 @@ class AssignmentEditor(CourseworkEditor):
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__(page, tabs, data, place)
-        work, is_published = data.work, data.work.row is not None
+        work = data.work
+        is_published = data.work.row is not None
         self._has_tests = isinstance(data.suite, str) or bool(data.suite.cases)  # perhaps unreadable ones
         self._settings = SubmissionForm(self, self.context, work, has_tests=self._has_tests)
         self.add_settings(_("Submission"), self._settings)
@@ -112,7 +113,9 @@ class AssignmentEditor(CourseworkEditor):
                 await form.save(self.work.record)
 
     async def save_unpublished(self, content: Assignment, rule: GradeItemRule, *, as_draft: bool) -> None:
-        session, course, publish_at = self.session, self.work.course, self.audience.schedule.value()
+        session = self.session
+        course = self.work.course
+        publish_at = self.audience.schedule.value()
         files = await validate_files(self.details.files.paths)
         if not as_draft:
             await confirm_publication(

@@ -130,8 +130,13 @@ class CourseworkEditor(QWidget):
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__()
-        self.page, self.tabs, self.data, self.place = page, tabs, data, place
-        self.context, self.session, self.messages = page.context, page.session, page.messages
+        self.page = page
+        self.tabs = tabs
+        self.data = data
+        self.place = place
+        self.context = page.context
+        self.session = page.session
+        self.messages = page.messages
         self.tasks = TaskScope(page.messages)
         self.work = work = data.work
         self.hidden_tabs: tuple[Tab, ...] = ()
@@ -152,7 +157,8 @@ class CourseworkEditor(QWidget):
             )
 
     def _build_bar(self) -> None:
-        self.error_banner, self._restored = FormErrorBanner(self.tabs), vbox()
+        self.error_banner = FormErrorBanner(self.tabs)
+        self._restored = vbox()
         self._status = label("", "small", wrap=True)
         self._progress = named(QProgressBar(textVisible=False), "coursework.progress", _("Progress"))
         self._stop = button(_("Cancel"), "coursework.stop", on_click=self.tasks.cancel)
@@ -309,7 +315,8 @@ class CourseworkEditor(QWidget):
             )
 
     async def _save(self, content: Assignment, targets: Sequence[PostTarget], *, as_draft: bool) -> None:
-        work, audience = self.work, self.audience
+        work = self.work
+        audience = self.audience
         self._set_busy(True)
         try:
             current = await find_coursework(self.session, work.course, work.plan_id)
@@ -358,7 +365,8 @@ class CourseworkEditor(QWidget):
         audience = await load_audience(
             self.session, work.course, work.record, selected_only=work.content.selected_only
         )
-        before, after = self.audience.initial_selection, self.audience.selection
+        before = self.audience.initial_selection
+        after = self.audience.selection
         if before is None or after is None or not audience.selected_only:
             return audience, after
         return audience, audience.assigned - (set(before) - set(after)) | (set(after) - set(before))
@@ -373,7 +381,8 @@ class CourseworkEditor(QWidget):
             await save_item_rule(self.session, self.work.course, rule)
 
     async def _save_published(self, old: AssignmentRow, content: Assignment, rule: GradeItemRule) -> None:
-        session, paths = self.session, self.details.files.paths
+        session = self.session
+        paths = self.details.files.paths
         await validate_files(paths)
         await check_grading_change(session, old, content)
         audience, selection = await self.load_selection()

@@ -47,7 +47,9 @@ class DetailsForm(QWidget):
     def __init__(self, host: FormHost, context: PageContext, work: Coursework, scheme: GradingScheme) -> None:
         super().__init__()
         self.setObjectName("coursework.details")
-        self._work, self._zone, old = work, context.zone, work.content
+        self._work = work
+        self._zone = context.zone
+        old = work.content
         self._has_optional_points = work.is_quiz and work.row is None
         self.title = line_edit("coursework.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
         self.text = ContentEditor(context, work.course, "coursework.text", _("Instructions"), old.text)
@@ -107,7 +109,8 @@ class DetailsForm(QWidget):
 
     def with_points(self) -> Assignment:
         """Return the loaded content with the grading type and points as entered. Raises like `value`."""
-        grading, points = GradingType(self.grading.currentIndex()), 0
+        grading = GradingType(self.grading.currentIndex())
+        points = 0
         if grading is not GradingType.UNGRADED:
             points = parse_points(self.points.text(), maximum=limits.MAX_POINTS) or 0
             if not (points or self._has_optional_points):
@@ -119,7 +122,8 @@ class DetailsForm(QWidget):
         if not (title := replace_tex(self.title.text().strip())):
             self.title.setFocus()
             raise InvalidInputError(_("Enter {what}.").format(what=_("a title")))
-        old, due = self.with_points(), self.due.validated_timestamp()
+        old = self.with_points()
+        due = self.due.validated_timestamp()
         content = replace(
             old,
             title=title,

@@ -78,8 +78,10 @@ class CourseworkPage(Page):
         self.results: QuizResultTabs | None = None
         self._bank: ItemBank | None = None
         self._needs_new_editor = self._was_saved = False
-        self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
-        self._state, self._notice = pill(), Banner()
+        self._title = label("", "title", wrap=True)
+        self._summary = label("", "muted", wrap=True)
+        self._state = pill()
+        self._notice = Banner()
         restore = button(_("Restore draft"), "coursework.restore")
         restore.clicked.connect(lambda: self.tasks.start(self._restore(), busy=restore))
         self._deleted = Banner("", "warning", restore)
@@ -119,13 +121,17 @@ class CourseworkPage(Page):
 
     async def _find(self) -> Coursework | None:
         """Return the item, or None if it is a draft that was deleted while it was open."""
-        route, is_new = self._route, self._route.name.startswith("new_")
+        route = self._route
+        is_new = self._route.name.startswith("new_")
         if self.work is not None:
-            course, item = self.work.course, self.work.plan_id
+            course = self.work.course
+            item = self.work.plan_id
         elif is_new or route.item:
-            course, item = route.key, self._place.plan_id if is_new else route.item
+            course = route.key
+            item = self._place.plan_id if is_new else route.item
         else:
-            course, item = (await get_assignment(self.session, route.key)).course, route.key
+            course = (await get_assignment(self.session, route.key)).course
+            item = route.key
         if work := await find_coursework(self.session, course, item):
             return work
         if self.work is not None and (self.work.draft or self.work.quiz_draft):
@@ -165,12 +171,16 @@ class CourseworkPage(Page):
                 self._requested_question = None
 
     def _show(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
-        before, self.work, self.course_id, self._was_saved = self.work, work, work.course, False
+        before = self.work
+        self.work = work
+        self.course_id = work.course
+        self._was_saved = False
         if not work.is_new:
             self.rerouted.emit(Route("coursework", work.course, course.content.title, work.plan_id))
         self._show_header(work, course, data)
         if (assignment := work.row.assignment if work.row else None) != self.assignment_id:
-            self.assignment_id, self._needs_new_editor = assignment, True
+            self.assignment_id = assignment
+            self._needs_new_editor = True
             self._build_result_tabs(work)
         editor = self.editor
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
@@ -236,7 +246,8 @@ class CourseworkPage(Page):
         clear_layout(self._footer)
         for tab in EDIT_TABS:
             self.tabs.fill(tab, None)
-        self.editor, self._needs_new_editor = None, False
+        self.editor = None
+        self._needs_new_editor = False
         if data is not None:
             assert self._bank is not None
             arguments = self, self.tabs, data, self._place
@@ -276,7 +287,8 @@ class CourseworkPage(Page):
 
     async def _restore(self) -> None:
         """Store the deleted draft again. The new editor restores the input on top of it."""
-        work, session = self.work, self.session
+        work = self.work
+        session = self.session
         assert work is not None
         await require_online(session)
         if work.quiz_draft:

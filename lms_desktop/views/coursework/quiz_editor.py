@@ -37,8 +37,10 @@ class QuizEditor(CourseworkEditor):
         self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement, bank: ItemBank
     ) -> None:
         super().__init__(page, tabs, data, place)
-        row, record = data.work.row, data.work.quiz_draft
-        self._bank, self._original = bank, record.content if record else QuizDraft("")
+        row = data.work.row
+        record = data.work.quiz_draft
+        self._bank = bank
+        self._original = record.content if record else QuizDraft("")
         self.settings = QuizSettingsForm(
             row.quiz if row and row.quiz else self._original.plan.settings, is_published=row is not None
         )
@@ -65,7 +67,8 @@ class QuizEditor(CourseworkEditor):
 
     async def save_own_tabs(self) -> None:
         if self.is_edited(self.settings):
-            results, settings = await QuizScorer(self.session, self.work.record).load(), self.settings.value()
+            results = await QuizScorer(self.session, self.work.record).load()
+            settings = self.settings.value()
             await confirm_rescoring(self, self.page, results, results.with_settings(settings))
             await send(self.page, edit_quiz_settings(self.session, results.quiz, settings))
 

@@ -98,7 +98,8 @@ async def convert_with_images(
             sources[url] = source
 
     await asyncio.to_thread(convert_html, pasted.html, collect)
-    urls, notes = {}, []
+    urls = {}
+    notes = []
     for done, (name, source) in enumerate(sources.items()):
         on_progress(done, len(sources))
         try:

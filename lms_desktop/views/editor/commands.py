@@ -78,7 +78,8 @@ def indent(cursor: QTextCursor, step: int) -> bool:
     """Move list items one level in (1) or out (-1), and return whether any could move."""
     has_moved = False
     for block in filter(list_kind, selected_blocks(cursor)):
-        depth, kind = style_of(block).depth + step, list_kind(block)
+        depth = style_of(block).depth + step
+        kind = list_kind(block)
         if step < 0 or depth <= min(style_of(block.previous()).depth + 1, MAX_LIST_DEPTH):
             _make_item(block, depth, list_kind(_sibling(block, depth)) or _SUBLISTS[kind])
             has_moved = True
@@ -108,13 +109,15 @@ def _make_item(block: QTextBlock, depth: int, kind: str) -> None:
 def new_paragraph(cursor: QTextCursor) -> None:
     """Handle Enter. An empty line ends a list or quotation, and two end a code block."""
     cursor.removeSelectedText()
-    block, style = cursor.block(), style_of(cursor.block())
+    block = cursor.block()
+    style = style_of(cursor.block())
     if style.tag == "p" and (fence := re.fullmatch(r"```(\w*)", block.text())):
         cursor.movePosition(_MOVE.EndOfBlock)
         _delete_back(cursor, fence[0])
         set_tag(cursor, "pre", fence[1])
     elif style.tag == "pre":
-        previous, is_last = block.previous(), style_of(block.next()).tag != "pre"
+        previous = block.previous()
+        is_last = style_of(block.next()).tag != "pre"
         if is_last and style_of(previous).tag == "pre" and not (block.text() or previous.text()):
             cursor.deletePreviousChar()
             set_tag(cursor, "p")
@@ -132,7 +135,8 @@ def new_paragraph(cursor: QTextCursor) -> None:
 
 def format_typed_prefix(cursor: QTextCursor) -> None:
     """Turn a marker such as "a) " or "## " that was just typed into a list or heading."""
-    block, typed = cursor.block(), _text_before(cursor)
+    block = cursor.block()
+    typed = _text_before(cursor)
     if style_of(block).tag != "p":
         return
     if text_list := block.textList():  # the author types the number that the list already shows
@@ -209,7 +213,8 @@ def insert(cursor: QTextCursor, blocks: Sequence[Block]) -> None:
 
 def select_link(cursor: QTextCursor) -> str:
     """Return the address of the link at the cursor, if any, and select it unless something is selected."""
-    block, start = cursor.block(), cursor.selectionStart()
+    block = cursor.block()
+    start = cursor.selectionStart()
     if cursor.hasSelection():
         first = QTextCursor(cursor)
         first.setPosition(start + 1)
@@ -225,7 +230,8 @@ def select_link(cursor: QTextCursor) -> str:
 
 def is_at_link_end(cursor: QTextCursor) -> bool:
     """Return whether typing here would extend a link."""
-    url, after = cursor.charFormat().anchorHref(), QTextCursor(cursor)
+    url = cursor.charFormat().anchorHref()
+    after = QTextCursor(cursor)
     after.movePosition(_MOVE.NextCharacter)
     return (
         bool(url)
@@ -270,7 +276,8 @@ def _reset_cell(cell: QTextTableCell, *, header: bool) -> None:
 
 def delete_row(cursor: QTextCursor) -> None:
     table = cursor.currentTable()
-    row, rows_left = table.cellAt(cursor).row(), table.rows() - 1
+    row = table.cellAt(cursor).row()
+    rows_left = table.rows() - 1
     table.removeRows(row, 1)
     if rows_left:
         cursor.setPosition(table.cellAt(min(row, rows_left - 1), 0).firstPosition())
@@ -278,7 +285,9 @@ def delete_row(cursor: QTextCursor) -> None:
 
 def delete_column(cursor: QTextCursor) -> None:
     table = cursor.currentTable()
-    row, column, columns_left = table.cellAt(cursor).row(), table.cellAt(cursor).column(), table.columns() - 1
+    row = table.cellAt(cursor).row()
+    column = table.cellAt(cursor).column()
+    columns_left = table.columns() - 1
     table.removeColumns(column, 1)
     if columns_left:
         cursor.setPosition(table.cellAt(row, min(column, columns_left - 1)).firstPosition())

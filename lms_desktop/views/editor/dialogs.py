@@ -50,7 +50,8 @@ class FormulaDialog(Dialog):
         self, parent: QWidget, context: PageContext, span: Span, on_done: Callable[[Span], None]
     ) -> None:
         super().__init__(parent, "formula_dialog", _("Formula"), _("OK"), context.messages, width=600)
-        self._span, self._on_done = span, on_done
+        self._span = span
+        self._on_done = on_done
         self.tex = line_edit("formula_dialog.tex", _("Formula in LaTeX"), _undelimited(span.text), 4_000)
         self.is_display = named(
             QCheckBox(_("Show at full size")), "formula_dialog.display", _("Show at full size")
@@ -140,7 +141,8 @@ class TextLinkDialog(Dialog):
         self, parent: QWidget, context: PageContext, course: int, span: Span, on_done: Callable[[Span], None]
     ) -> None:
         super().__init__(parent, "text_link", _("Link"), _("OK"), context.messages)
-        self._span, self._on_done = span, on_done
+        self._span = span
+        self._on_done = on_done
         self._titles: dict[str, str] = {}
         self.target = DropDown("text_link.target", _("Link to"))
         self.target.addItem(_("A web address"), "")

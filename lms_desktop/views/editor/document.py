@@ -72,7 +72,8 @@ class ParagraphStyle(NamedTuple):
 
 def style_of(block: QTextBlock) -> ParagraphStyle:
     """Return a paragraph's style."""
-    values, text_list = block.blockFormat(), block.textList()
+    values = block.blockFormat()
+    text_list = block.textList()
     return ParagraphStyle(
         values.stringProperty(_TAG) or "p",
         values.stringProperty(_LANGUAGE),
@@ -83,7 +84,8 @@ def style_of(block: QTextBlock) -> ParagraphStyle:
 
 def set_style(block: QTextBlock, style: ParagraphStyle, text_list: QTextList | None = None) -> None:
     """Give a paragraph a style, and make it an item of `text_list` or of no list."""
-    values, cursor = QTextBlockFormat(), QTextCursor(block)
+    values = QTextBlockFormat()
+    cursor = QTextCursor(block)
     for key, value in ((_TAG, style.tag), (_LANGUAGE, style.language), (_QUOTES, style.quotes)):
         values.setProperty(key, value)
     values.setLeftMargin(32 * style.quotes)
@@ -175,7 +177,8 @@ def insert_spans(cursor: QTextCursor, spans: Sequence[Span]) -> None:
                 values.merge(mark_format(mark, True))
             cursor.insertText(LINE_BREAK if span.kind == "break" else span.text, values)
             continue
-        image, encoded = QTextImageFormat(), msgspec.json.encode(span)
+        image = QTextImageFormat()
+        encoded = msgspec.json.encode(span)
         image.merge(values)
         image.setName(f"embed:{sha256(encoded).hexdigest()}")
         image.setProperty(_EMBED, encoded.decode())
@@ -236,7 +239,8 @@ class _Builder:
         insert_spans(self._cursor, spans)
 
     def _list(self, block: Block, style: ParagraphStyle) -> None:
-        attributes, text_list = dict(block.attributes), None
+        attributes = dict(block.attributes)
+        text_list = None
         kind = attributes.get("type", "1") if block.tag == "ol" else "-"
         for item in block.children:
             self._paragraph(style)
@@ -299,7 +303,8 @@ class _Line(NamedTuple):
 def read_blocks(document: QTextDocument, start: int = 0, end: int | None = None) -> tuple[Block, ...]:
     """Return the blocks between two cursor positions of the same table cell, or outside any table."""
     end = document.characterCount() - 1 if end is None else end
-    lines, block = [], document.findBlock(start)
+    lines = []
+    block = document.findBlock(start)
     outer = QTextCursor(block).currentTable()
     while block.isValid() and block.position() <= end:
         table = QTextCursor(block).currentTable()
@@ -334,10 +339,13 @@ def read_table(table: QTextTable, rows: range, columns: range) -> Block:
 
 
 def _spans(block: QTextBlock, start: int, end: int) -> Iterator[Span]:
-    units, offset = block.text().encode("utf-16-le", "replace"), block.position()
+    units = block.text().encode("utf-16-le", "replace")
+    offset = block.position()
     for run in block.textFormats():
-        first, last = max(run.start, start - offset), min(run.start + run.length, end - offset)
-        text, values = units[2 * first : 2 * last].decode("utf-16-le", "replace"), run.format
+        first = max(run.start, start - offset)
+        last = min(run.start + run.length, end - offset)
+        text = units[2 * first : 2 * last].decode("utf-16-le", "replace")
+        values = run.format
         for part in filter(None, re.split(f"([{OBJECT}{LINE_BREAK}])", text)):
             if part == LINE_BREAK:
                 yield Span("break")
@@ -371,7 +379,8 @@ def _nest_lists(lines: Sequence[_Line]) -> Iterator[Block]:
         children = (
             Block("li", tuple(_nest_lists([head._replace(item=None), *rest]))) for head, *rest in items
         )
-        kind, start = list_kind(block), block.textList().format().start() + block.textList().itemNumber(block)
+        kind = list_kind(block)
+        start = block.textList().format().start() + block.textList().itemNumber(block)
         yield Block(
             "ul" if kind == "-" else "ol", tuple(children), (), (("start", str(start)), ("type", kind))
         )

@@ -187,7 +187,8 @@ class EditorArea(EditorHost):
 
     def _update_buttons(self) -> None:
         field = self.active
-        cursor, marks = field.textCursor(), field.marks()
+        cursor = field.textCursor()
+        marks = field.marks()
         checked = {
             **{name: mark in marks for mark, (name, *_rest) in MARK_BUTTONS.items()},
             **{name: kind == list_kind(cursor.block()) for kind, (name, _title) in LIST_BUTTONS.items()},

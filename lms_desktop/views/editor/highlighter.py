@@ -12,8 +12,10 @@ class ContentHighlighter(QSyntaxHighlighter):
     is_source = False
 
     def highlightBlock(self, text: str) -> None:
-        block, base = self.currentBlock(), QTextCharFormat()
-        style, table = style_of(block), QTextCursor(block).currentTable()
+        block = self.currentBlock()
+        base = QTextCharFormat()
+        style = style_of(block)
+        table = QTextCursor(block).currentTable()
         if is_heading := style.tag[1:].isdigit():
             base.setProperty(QTextFormat.Property.FontSizeAdjustment, 4 - int(style.tag[1]))
         if is_heading or (table and is_header(table.cellAt(block.position()))):

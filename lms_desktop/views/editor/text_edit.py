@@ -91,7 +91,8 @@ class EditorHost(QWidget):
 
     def __init__(self, context: PageContext, course: int) -> None:
         super().__init__()
-        self.context, self.course = context, course
+        self.context = context
+        self.course = course
         self.images: Mapping[str, bytes] = {}
         self.shortcuts: dict[str, Callable[[], object]] = {}
         self.banner = Banner()
@@ -242,7 +243,8 @@ class RichTextEdit(QTextEdit):
 
     def edit_link(self) -> None:
         """Open the dialog for the link at the cursor, or for a new one."""
-        url, text = self.apply(commands.select_link), self.textCursor().selectedText()
+        url = self.apply(commands.select_link)
+        text = self.textCursor().selectedText()
 
         def link(span: Span) -> None:
             if span.text == text:
@@ -279,10 +281,8 @@ class RichTextEdit(QTextEdit):
 
     def _paste_with_progress(self, pasted: Pasted, describe: bool) -> None:
         """The dialog is modal, so that the form cannot be saved without what is being pasted."""
-        host, bar = (
-            self.host,
-            named(QProgressBar(maximum=0, textVisible=False), "paste_dialog.progress", _("Progress")),
-        )
+        host = self.host
+        bar = named(QProgressBar(maximum=0, textVisible=False), "paste_dialog.progress", _("Progress"))
         dialog = Dialog(self, "paste_dialog", _("Inserting ..."), _("OK"), host.context.messages, width=360)
         dialog.add(bar)
         dialog.submit_button.hide()
@@ -324,7 +324,8 @@ class RichTextEdit(QTextEdit):
         self.host.banner.set_message("\n".join(lines), "warning" if notes else "accent")
 
     def createMimeDataFromSelection(self) -> QMimeData:
-        cursor, data = self.textCursor(), QMimeData()
+        cursor = self.textCursor()
+        data = QMimeData()
         if cursor.hasComplexSelection():
             row, rows, column, columns = cast(tuple[int, ...], cursor.selectedTableCells())
             blocks: Sequence[Block] = [
@@ -388,7 +389,8 @@ class RichTextEdit(QTextEdit):
         self._relayout.start()
 
     def _placeholder(self, span: Span) -> QImage:
-        metrics, ratio = self.fontMetrics(), self.devicePixelRatioF()
+        metrics = self.fontMetrics()
+        ratio = self.devicePixelRatioF()
         text = f"[{span.text or _('Image')}]" if span.kind == "image" else span.text
         text = metrics.elidedText(text, Qt.TextElideMode.ElideRight, 400)
         image = transparent_image(

@@ -15,7 +15,9 @@ class CategoryField(DropDown):
 
     def __init__(self, session: Session, course: int, item: int, scheme: GradingScheme) -> None:
         super().__init__("coursework.category", _("Category"))
-        self._session, self._course, self._item = session, course, item
+        self._session = session
+        self._course = course
+        self._item = item
         self._show(scheme)
 
     def _show(self, scheme: GradingScheme) -> None:

@@ -17,7 +17,8 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
     for index, entry in enumerate(history):
         if index:
             card.body.addWidget(divider())
-        grade, feedback = entry.row, entry.value.feedback
+        grade = entry.row
+        feedback = entry.value.feedback
         kind = _("regraded") if grade.correction else _("released") if grade.released else _("draft")
         if grade.superseded:
             kind = _("replaced by a later edit")

@@ -39,7 +39,9 @@ class ChangesTable(QWidget):
 
     def __init__(self, name: str, max_rows: int = 8) -> None:
         super().__init__()
-        self._name, self._max_rows, self._box = name, max_rows, vbox()
+        self._name = name
+        self._max_rows = max_rows
+        self._box = vbox()
         self.setLayout(self._box)
         self.hide()
 
@@ -87,7 +89,8 @@ class GradeChangesDialog(Dialog):
         super().__init__(
             parent, "grade_changes", title, _("&Apply changes"), context.messages, risk="visible", width=860
         )
-        self._summary, self._table = Banner(), ChangesTable("grade_changes.table")
+        self._summary = Banner()
+        self._table = ChangesTable("grade_changes.table")
         if note:
             self.add(label(note, wrap=True))
         self.add(*options, self._summary, self._table)
@@ -164,7 +167,8 @@ async def confirm_new_maximum(
     Returns:
         Whether to rescale, or None if there are no points to ask about.
     """
-    book, now = await load_baseline(context.session, course), await context.session.now_ms()
+    book = await load_baseline(context.session, course)
+    now = await context.session.now_ms()
     previews = {
         choice: await asyncio.to_thread(find_changes, book, edits(choice), now) for choice in (True, False)
     }
@@ -179,7 +183,8 @@ async def confirm_new_maximum(
         )
     )
     note = _("You changed the points possible. Your choice applies to drafts and released grades.")
-    dialog, choice = GradeChangesDialog(parent, context, note, rescale, keep), True
+    dialog = GradeChangesDialog(parent, context, note, rescale, keep)
+    choice = True
 
     def choose(checked: bool) -> None:
         nonlocal choice

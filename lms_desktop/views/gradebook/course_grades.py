@@ -60,7 +60,8 @@ class CourseGradesPage(Page):
         super().__init__(context)
         self.course_id = self._course = route.key
         self._student: int = route.item or self.session.person.number
-        self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "muted")
+        self._title = ElidedLabel("", "title")
+        self._subtitle = ElidedLabel("", "muted")
         self._report = menu_button(
             "course_grades.report",
             _("Signed &report"),
@@ -111,7 +112,8 @@ class CourseGradesPage(Page):
         book = await load_gradebook(self.session, course=self._course, student=self._student, former=True)
         if not book.lines:
             raise InvalidInputError(_("This student is no longer in the course."))
-        self._book, line = book, book.lines[0]
+        self._book = book
+        line = book.lines[0]
         self._title.set_full_text(_("Grades for {name}").format(name=line.name))
         self._subtitle.set_full_text(
             _("{course} (no longer enrolled)").format(course=book.title) if line.former else book.title

@@ -63,7 +63,9 @@ class ManualColumnDialog(Dialog):
             _("&Save"),
             context.messages,
         )
-        self._context, self._course, self._item = context, course, item.id if item else None
+        self._context = context
+        self._course = course
+        self._item = item.id if item else None
         self._title = line_edit(
             "column_dialog.title", _("Title"), item.title if item else "", limits.MAX_TITLE_LENGTH
         )
@@ -76,15 +78,16 @@ class ManualColumnDialog(Dialog):
         FormAutosave(self, context, f"{course}/{self._item}")
 
     async def _save(self) -> None:
-        title, points = (
-            self._title.text().strip(),
-            parse_points(self._points.text(), maximum=limits.MAX_POINTS),
-        )
+        title = self._title.text().strip()
+        points = parse_points(self._points.text(), maximum=limits.MAX_POINTS)
         if not title or not points:
             raise InvalidInputError(_("Enter a title and the points possible."))
-        session, course, item = self._context.session, self._course, self._item
+        session = self._context.session
+        course = self._course
+        item = self._item
         saved = await load_record(session, ManualColumn, course=course, slot=item) if item else None
-        old, rescale = saved.content if saved else ManualColumn(title, points), None
+        old = saved.content if saved else ManualColumn(title, points)
+        rescale = None
         if item and old.points != points:
             scales = {True: old.scale.rescaled(old.points, points), False: old.scale}
             rescale = await confirm_new_maximum(
@@ -168,7 +171,9 @@ class PasteGradesDialog(Dialog):
         super().__init__(
             parent, "paste_grades", _("Paste grades"), _("&Save drafts"), context.messages, width=860
         )
-        self._context, self._session, self._course = context, context.session, course
+        self._context = context
+        self._session = context.session
+        self._course = course
         self._summary = Banner()
         self._preview = ImportPreview("paste_grades.preview", (_("Student"), _("Column"), _("Change")))
         hint = _(
@@ -236,10 +241,8 @@ class GradeStatisticsDialog(Dialog):
         book = self._book
         results = [line.percent for line in book.lines]
         if choice:
-            marks, possible = (
-                (line.cells[choice - 1].latest for line in book.lines),
-                book.items[choice - 1].points,
-            )
+            marks = (line.cells[choice - 1].latest for line in book.lines)
+            possible = book.items[choice - 1].points
             results = [
                 to_percent(mark.points, possible)
                 for mark in marks
@@ -283,7 +286,9 @@ class GradeReportsDialog(Dialog):
             _("&Sign and print") if then_print else _("&Sign and save"),
             context.messages,
         )
-        self._session, self._course, self._folder = context.session, course, folder
+        self._session = context.session
+        self._course = course
+        self._folder = folder
         self._saved: list[Path] = []
         if then_print:
             self.accepted.connect(partial(self._print, parent))

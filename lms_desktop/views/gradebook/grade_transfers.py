@@ -35,7 +35,9 @@ class OfferGradesDialog(Dialog):
         super().__init__(
             parent, "offer", title, _("&Offer grades"), context.messages, risk="visible", width=640
         )
-        self._session, self._course, self._student = context.session, course, line.student
+        self._session = context.session
+        self._course = course
+        self._student = line.student
         self._target = DropDown("offer.course", _("New course"))
         self._target.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self._target.addItem(_("Choose ..."), "")
@@ -105,7 +107,8 @@ class AcceptGradesDialog(Dialog):
             risk="visible",
             width=780,
         )
-        self._context, self._offer = context, offer
+        self._context = context
+        self._offer = offer
         self._columns: dict[int, DropDown] = {}
         self._extra_time: QCheckBox | None = None
         hint = _(
@@ -147,7 +150,8 @@ class AcceptGradesDialog(Dialog):
         FormAutosave(self, self._context, str(self._offer.offer))
 
     async def _accept(self) -> None:
-        context, offer = self._context, self._offer
+        context = self._context
+        offer = self._offer
         mapping = {item: int(box.currentData()) for item, box in self._columns.items() if box.currentData()}
         if self._columns and not mapping:
             raise InvalidInputError(_("Choose a column for at least one grade."))

@@ -218,8 +218,10 @@ class GradebookModel(RowsModel[GradebookLine]):
             return super().data(index, role)
         if (number := self.item_number(index)) is None:
             return super().data(index)
-        line, item = self.row_at(index.row()), self.book.columns[number]
-        edit, mark = self.unsaved.get((line.student, item.id)), line.cells[number].latest
+        line = self.row_at(index.row())
+        item = self.book.columns[number]
+        edit = self.unsaved.get((line.student, item.id))
+        mark = line.cells[number].latest
         unit = "%" if item.is_override and mark.points is not None else ""  # a scale may use numbers too
         return edit.text if edit else mark_text(mark) + unit
 
@@ -371,7 +373,8 @@ class GradeGrid(QTableView):
         return self.rows.row_at(index.row()).student, self.rows.book.columns[number].id
 
     def _select_cell(self, student: int, item: int) -> None:
-        students, items = list(map(_STUDENT, self.rows.rows)), [shown.id for shown in self.rows.book.columns]
+        students = list(map(_STUDENT, self.rows.rows))
+        items = [shown.id for shown in self.rows.book.columns]
         if student in students and item in items:
             self.setCurrentIndex(
                 self.rows.index(students.index(student), items.index(item) + FIRST_ITEM_COLUMN)

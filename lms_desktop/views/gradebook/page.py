@@ -162,13 +162,15 @@ class GradebookPage(Page):
             former=self._former.isChecked(),
             previous=self._loader,
         )
-        book, course = loader.book, loader.book.course
+        book = loader.book
+        course = loader.book.course
         first_screen = []
         if not self.is_loaded:
             size = self.window().size()
             columns = max(1, (size.width() - NAME_WIDTH) // ITEM_WIDTH - FIRST_ITEM_COLUMN)
             first_screen = await loader.load_lines(book.lines[: size.height() // ROW_HEIGHT], columns=columns)
-        self._loader, self._stale = loader, {line.student for line in book.lines}
+        self._loader = loader
+        self._stale = {line.student for line in book.lines}
         self.table.show_book(book)
         self.table.rows.update_lines(first_screen)
         set_visible(self.table, bool(book.lines))
@@ -249,7 +251,8 @@ class GradebookPage(Page):
 
     def _next_batch(self, size: int) -> list[GradebookLine]:
         """Return stale lines, starting at the top of the viewport."""
-        lines, top = self.table.rows.rows, max(self.table.rowAt(0), 0)
+        lines = self.table.rows.rows
+        top = max(self.table.rowAt(0), 0)
         return list(
             islice((line for line in chain(lines[top:], lines[:top]) if line.student in self._stale), size)
         )
@@ -283,7 +286,8 @@ class GradebookPage(Page):
 
         A deletion comes with its `inverse`. If it fails, the cell shows its grade again.
         """
-        key, unsaved = (edit.student, edit.item.id), self.table.rows.unsaved
+        key = (edit.student, edit.item.id)
+        unsaved = self.table.rows.unsaved
         try:
             async with self._cell_locks[key]:
                 await self._confirm(edit)
@@ -421,7 +425,8 @@ class GradebookPage(Page):
 
     def _open_cell(self) -> None:
         """Open a cell's submission or editor. The username opens the first ungraded submission."""
-        index, item = self.table.currentIndex(), self._selected_item()
+        index = self.table.currentIndex()
+        item = self._selected_item()
         line = self.table.rows.row_at(index.row())
         columns = self.table.rows.book.columns
         is_username = index.column() == self.table.rows.columnCount() - 1

@@ -94,7 +94,8 @@ class CategoriesEditor(QWidget):
         self._items: dict[int, tuple[QComboBox, QCheckBox]] = {}
         self.weighted = _check_box("scheme.weighted", _("&Weight the total by category"), scheme.weighted)
         self.weighted.toggled.connect(self._on_change)
-        self._rows, self._notice = vbox(), Banner()
+        self._rows = vbox()
+        self._notice = Banner()
         self._add = button(_("&Add category"), "scheme.add", icon_name="plus", on_click=self._add_category)
         headings = [label(text, "small") for text in (_("Category"), _("Weight (%)"), _("Drop lowest"))]
         for heading in headings[1:]:
@@ -303,7 +304,8 @@ class SchemeDialog(Dialog):
         super().__init__(
             parent, "scheme", _("Grading scheme"), _("&Save"), context.messages, risk="visible", width=720
         )
-        self._context, self._book = context, book
+        self._context = context
+        self._book = book
         scheme = book.scheme
         self._categories = CategoriesEditor(book)
         self._per_day = line_edit(
@@ -359,10 +361,8 @@ class SchemeDialog(Dialog):
 
     async def _save(self) -> None:
         old = self._book.scheme
-        per_day, limit = (
-            parse_percent(self._per_day.text()),
-            parse_percent(self._limit.text().strip() or "100"),
-        )
+        per_day = parse_percent(self._per_day.text())
+        limit = parse_percent(self._limit.text().strip() or "100")
         late = old.late if self._late_days is None else self._late_days.apply_to(old.late)
         scheme = replace(
             old,

@@ -27,7 +27,9 @@ class CodeActions:
     _grading_list: GradingList | None = None
 
     def __init__(self, page: Page, viewer: FileView, menu: QMenu, save_form: Callable[[], None]) -> None:
-        self._page, self._viewer, self._save_form = page, viewer, save_form
+        self._page = page
+        self._viewer = viewer
+        self._save_form = save_form
         start = partial(page.tasks.start, key="code")
         self._edit = menu.addAction(
             icon("check-circle"),

@@ -124,7 +124,8 @@ class CommentBankDialog(Dialog):
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             step = (event.key() == Qt.Key.Key_Down) - (event.key() == Qt.Key.Key_Up)
             if step and self.list.rows.rows:
-                rows, current = self.list.rows.rows, self.list.selected_row()
+                rows = self.list.rows.rows
+                current = self.list.selected_row()
                 index = rows.index(current) if current in rows else 0
                 self.list.select(rows[min(max(index + step, 0), len(rows) - 1)].comment)
                 return True

@@ -25,7 +25,8 @@ from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.fields import DropDown
 
-WINDOW_MARGIN_X, WINDOW_MARGIN_Y = 120, 300
+WINDOW_MARGIN_X = 120
+WINDOW_MARGIN_Y = 300
 """Pixels of the window's width left beside the dialog, and of its height around the file views."""
 
 

@@ -37,8 +37,11 @@ class FileReturner:
         current: Callable[[], GradingRow | None],
         rows: Callable[[], Sequence[GradingRow]],
     ) -> None:
-        self._page, self._form, self._autosaver = page, form, autosaver
-        self._current, self._rows = current, rows
+        self._page = page
+        self._form = form
+        self._autosaver = autosaver
+        self._current = current
+        self._rows = rows
         self._working_copy: tuple[FileEntry, Path] | None = None
         self._upload_lock = asyncio.Lock()
         form.attach_requested.connect(self._attach)

@@ -90,7 +90,8 @@ class GradeImportDialog(Dialog):
 
 
 def _points_change(line: ImportLine) -> str:
-    before, after = format_points(line.before.points), format_points(line.after.points)
+    before = format_points(line.before.points)
+    after = format_points(line.after.points)
     return after if before == after else f"{before} \u2192 {after}"
 
 

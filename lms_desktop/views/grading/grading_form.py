@@ -227,7 +227,8 @@ class GradingForm(QWidget):
         """Set the assignment's grading type, rubric and regrade requests."""
         self._regrades = grading_list.regrades
         self._grading = grading_list.row.content.grading
-        is_staff, quiz = grading_list.course.is_staff, grading_list.row.quiz
+        is_staff = grading_list.course.is_staff
+        quiz = grading_list.row.quiz
         self._can_return = is_staff and not (quiz and quiz.practice)
         self._points_field.setVisible(self._grading is GradingType.POINTS)
         self._completion_field.setVisible(self._grading is GradingType.COMPLETION)
@@ -293,7 +294,8 @@ class GradingForm(QWidget):
         """Update the student's status and merge colleagues' rubric scores, keeping what was typed."""
         if (old := self._row) and old.student == student.student and old.scale != student.scale:
             self._set_fields(replace(self.value(), scale=old.scale).at_scale(student.scale))
-        self._row, self._maximum = student, student.points
+        self._row = student
+        self._maximum = student.points
         self._name.set_full_text(student.name)
         self._maximum_label.setText(_("of {points}").format(points=format_points(student.points)))
         text, tone = release_badge(student)
@@ -357,7 +359,8 @@ class GradingForm(QWidget):
         self.points.setText("" if value.points is None else format_points(value.points))
         self._completion.setCurrentIndex(0 if value.points is None else 1 if value.points else 2)
         self.feedback.setPlainText(value.feedback)
-        self.returned, self._assessment = value.returned, value.rubric
+        self.returned = value.returned
+        self._assessment = value.rubric
         self._filling = False
         self._show_returned()
 
@@ -392,7 +395,8 @@ class GradingForm(QWidget):
         if conflict is None:
             self._conflict_banner.set_message("")
             return
-        mine, theirs = format_points(conflict.mine.points), format_points(conflict.theirs.points)
+        mine = format_points(conflict.mine.points)
+        theirs = format_points(conflict.theirs.points)
         text = _("{name} graded this at the same time. Their grade applies until you choose which to keep.")
         self._conflict_banner.set_message(text.format(name=conflict.other_grader), "warning")
         relabel(

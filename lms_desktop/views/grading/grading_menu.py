@@ -93,7 +93,8 @@ class GradingMenu:
 
     def import_csv(self) -> None:
         """Ask for a CSV file and open the import preview."""
-        grading_list, page = self.grading_list, self._page
+        grading_list = self.grading_list
+        page = self._page
         if grading_list is not None:
             self._save_form()
             choose_file(

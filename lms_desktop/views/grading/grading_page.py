@@ -237,7 +237,8 @@ class GradingPage(Page):
     async def _show_loaded(self, loading: Awaitable[GradingList]) -> None:
         saves_before = self.autosaver.completed_saves
         grading_list = await loading
-        self.menu.grading_list, self.course_id = grading_list, grading_list.row.course
+        self.menu.grading_list = grading_list
+        self.course_id = grading_list.row.course
         self.menu.live_action.setVisible(grading_list.row.quiz is None)
         if grading_list.row.quiz is not None:
             self._score_quiz()
@@ -303,7 +304,8 @@ class GradingPage(Page):
 
     def _update_current_student(self, grading_list: api.GradingList) -> None:
         """Apply changes to the selected student without overwriting edits in progress."""
-        current, shown = self.list.selected_row(), self._row
+        current = self.list.selected_row()
+        shown = self._row
         if current is None or shown is None or current.student != shown.student:
             return
         busy = self.form.is_dirty or self.autosaver.is_saving or self.annotated.selected is not None
@@ -606,7 +608,8 @@ class GradingPage(Page):
         self.tasks.start(self._prepare_release(), busy=self._release_button)
 
     async def _prepare_release(self) -> None:
-        student, saved = self._row, 0
+        student = self._row
+        saved = 0
         if student is not None and self.form.is_dirty and student.released is None:
             self.form.mark_clean()
             saved = student.student
@@ -631,7 +634,8 @@ class GradingPage(Page):
         dialog.open()
 
     def _regrade(self) -> None:
-        student, content = self._row, self.form.value()
+        student = self._row
+        content = self.form.value()
         if student is None or content.is_blank:
             self.form.error_banner.set_message(_("Enter a grade first."), "danger")
             return

@@ -32,7 +32,8 @@ class RegradeSettingsDialog(Dialog):
         super().__init__(parent, "regrades", _("Regrade requests"), _("&Save"), context.messages)
         self._session = context.session
         self._assignment = grading_list.row.assignment
-        text, until = _("&Allow regrade requests"), grading_list.regrades.until
+        text = _("&Allow regrade requests")
+        until = grading_list.regrades.until
         self._allowed = named(QCheckBox(text), "regrades.allowed", text)
         self._until = DueDateEdit("regrades.until", _("Until"), context.zone, until)
         self._until.setEnabled(False)
@@ -88,7 +89,8 @@ class RegradeReplyDialog(Dialog):
         FormAutosave(self, context, str(thread.request.row.item))
 
     async def _send(self) -> None:
-        text, row = clean_message(self._text.toPlainText()), self._row
+        text = clean_message(self._text.toPlainText())
+        row = self._row
         if (grade := self._new_grade) is not None:
             if grade.is_blank:
                 raise InvalidInputError(_("Enter a grade first."))

@@ -21,7 +21,8 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 
 def toggle_resubmission(page: Page, form: GradingForm) -> None:
     """Offer to return the form's submission, or withdraw the request if it has been returned."""
-    row, grade = form.row, form.value()
+    row = form.row
+    grade = form.value()
     if row is None or form.error_banner.text():
         return
     if row.needs_resubmission:
@@ -42,7 +43,9 @@ class ResubmissionDialog(Dialog):
     def __init__(self, page: Page, row: GradingRow, grade: GradeContent) -> None:
         title = _("Return to {name} for resubmission").format(name=row.name)
         super().__init__(page, "resubmission", title, _("&Return work"), page.messages, risk="visible")
-        self._session, self._row, self._grade = page.session, row, grade
+        self._session = page.session
+        self._row = row
+        self._grade = grade
         self._due: DueDateEdit | None = None
         self.add(
             label(
@@ -60,7 +63,8 @@ class ResubmissionDialog(Dialog):
         self.add(self._retake)
         self.tasks.start(self._explain_retake(), on_error=self.show_error)
         if row.due != NO_DUE_DATE:
-            zone, due = page.context.zone, None if has_passed(row.due, now_ms()) else row.due
+            zone = page.context.zone
+            due = None if has_passed(row.due, now_ms()) else row.due
             self._due = DueDateEdit("resubmission.due", _("Resubmit by"), zone, due)
             self.add(form_field(_("Resubmit &by"), self._due, zone_hint(zone)))
         if row.counted_version is not None and row.counted_version.is_late:

@@ -143,10 +143,8 @@ class CriteriaEditor(QWidget):
             return card
         for number, item in enumerate(criterion.items, 1):
             row = f"{name}.{number}"
-            text, points = (
-                self._field(row, _("Description"), item, "text"),
-                self._field(row, _("Points"), item, "points"),
-            )
+            text = self._field(row, _("Description"), item, "text")
+            points = self._field(row, _("Points"), item, "points")
             remove = icon_button(
                 "close", f"{row}.remove", _("Delete item"), partial(self._remove, criterion.items, number - 1)
             )
@@ -208,13 +206,13 @@ class RubricForm(QWidget):
     ) -> None:
         super().__init__()
         self.setObjectName("rubric.form")
-        self._session, self.messages, self.tasks, self.show_error = (
-            context.session,
-            context.messages,
-            host.tasks,
-            host.show_error,
-        )
-        self._course, self._base, self._maximum = course, rubric, content.points
+        self._session = context.session
+        self.messages = context.messages
+        self.tasks = host.tasks
+        self.show_error = host.show_error
+        self._course = course
+        self._base = rubric
+        self._maximum = content.points
         self._is_published = is_published
         self._grading_list: GradingList | None = None
         if is_published:
@@ -277,10 +275,8 @@ class RubricForm(QWidget):
             return  # still being typed; saving reports it
         self._keep_shares.setVisible(self._can_keep_shares(edited))
         rubric = inherit_scales(edited, self._base, self._maximum, keep_shares=self._keeps_shares(edited))
-        lines, maximum = (
-            preview_rescore(self._grading_list, rubric) if self._grading_list else [],
-            self._maximum,
-        )
+        lines = preview_rescore(self._grading_list, rubric) if self._grading_list else []
+        maximum = self._maximum
         text = _("Total: {total} points.")
         if not rubric.criteria:
             text = _("Saving removes the rubric. Existing grades keep their points.") if self._base else ""
@@ -340,13 +336,12 @@ class RubricForm(QWidget):
 
     async def save(self, assignment: int) -> bool:
         """Save the rubric, and return whether that has committed."""
-        rubric, course = parse_rubric(self.editor.criteria), self._course
+        rubric = parse_rubric(self.editor.criteria)
+        course = self._course
         keep_shares = self._keeps_shares(rubric)
         intended = inherit_scales(rubric, self._base, self._maximum, keep_shares=keep_shares)
-        seen, self._base = (
-            self._base,
-            await load_rubric(self._session, course=course, assignment=assignment),
-        )
+        seen = self._base
+        self._base = await load_rubric(self._session, course=course, assignment=assignment)
         if (self._base or Rubric()).criteria not in ((seen or Rubric()).criteria, intended.criteria):
             raise InvalidInputError(
                 _("Someone else changed this rubric while you were editing."),

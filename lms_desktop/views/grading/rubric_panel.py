@@ -44,7 +44,8 @@ class _ItemButton(RowButton):
     """An item with its key, and a tick while it is applied."""
 
     def __init__(self, object_name: str, number: int, text: str, points: str) -> None:
-        key, tick = label(str(number) if number <= MAX_KEY else "", "muted"), label("", "strong")
+        key = label(str(number) if number <= MAX_KEY else "", "muted")
+        tick = label("", "strong")
         row = hbox(
             key, label(text, wrap=True), tick, label(points, "strong"), margins=(10, 4, 8, 4), stretch=1
         )
@@ -71,7 +72,8 @@ class _CriterionSection(QWidget):
             stretch=0,
         )
         self.heading = RowButton(name, criterion.title, title)
-        self._notice, self._comment = Banner("", "warning"), label("", "small", wrap=True)
+        self._notice = Banner("", "warning")
+        self._comment = label("", "small", wrap=True)
         choices = {
             number: (replace_tex(item.text), format_item_points(criterion, item))
             for number, item in enumerate(criterion.items, 1)
@@ -116,7 +118,8 @@ class _CriterionSection(QWidget):
             )
 
     def _on_points(self, text: str) -> None:
-        points, problem = None, ""
+        points = None
+        problem = ""
         try:
             points = parse_points(text, maximum=self.criterion.points)
         except InvalidInputError as error:
@@ -129,7 +132,8 @@ class _CriterionSection(QWidget):
     def show_assessment(self, assessment: RubricAssessment) -> None:
         """Mark the applied items, and explain a score that needs attention."""
         criterion = self.criterion
-        selection, score = assessment.selection(criterion), assessment.score(criterion)
+        selection = assessment.selection(criterion)
+        score = assessment.score(criterion)
         if selection != self._selection or not self._points.hasFocus():
             self._points.setText("" if score is None else format_points(score))
         self._selection = selection

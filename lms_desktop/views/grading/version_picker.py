@@ -88,7 +88,8 @@ class VersionPicker(QWidget):
 
     def _show_choices(self, row: GradingRow, shown: SubmissionRow | None) -> None:
         """Offer the open version if it does not count, and otherwise a newer one that awaits a decision."""
-        counted, current = row.counted_version, row.current_version
+        counted = row.counted_version
+        current = row.current_version
         is_undecided = row.current_submission not in (None, row.submission, row.declined_submission)
         offered = current if is_undecided else None
         if shown is not None and shown != counted and not shown.held:  # held work is accepted first

@@ -60,7 +60,9 @@ class PairDeviceDialog(Dialog):
 def _qr_code(text: str) -> QPixmap:
     import segno
 
-    code, png, pixmap = segno.make_qr(text, error="m"), io.BytesIO(), QPixmap()
+    code = segno.make_qr(text, error="m")
+    png = io.BytesIO()
+    pixmap = QPixmap()
     code.save(png, kind="png", scale=QR_CODE_SIZE // code.symbol_size()[0])
     pixmap.loadFromData(png.getvalue())
     return pixmap

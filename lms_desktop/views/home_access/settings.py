@@ -28,7 +28,8 @@ class AccessSettingsDialog(Dialog):
     def __init__(
         self, parent: QWidget, context: PageContext, settings: AccessSettings, machines: Sequence[MachineRow]
     ) -> None:
-        title, action = _("Access settings"), _("&Save for everyone")
+        title = _("Access settings")
+        action = _("&Save for everyone")
         super().__init__(parent, "access", title, action, context.messages, risk="visible", width=960)
         self._session = context.session
         self._settings = settings

@@ -157,7 +157,8 @@ class CourseImportDialog(_CourseFileDialog):
             remove()
             raise
         self.finished.connect(lambda _result: remove())
-        self._import, items = job, [item for item in checked.model.items if not item.is_skipped]
+        self._import = job
+        items = [item for item in checked.model.items if not item.is_skipped]
         if due := min((item.due for item in items if item.due), default=None):
             self._due.set_timestamp(due)
             self._first_due = self._due.date()

@@ -224,7 +224,8 @@ class ReinviteDialog(Dialog):
         FormAutosave(self, self._context, str([person.person for person in self._people]))
 
     def _apply_filters(self) -> None:
-        course, title = self.course.currentData(), self._class.currentData()
+        course = self.course.currentData()
+        title = self._class.currentData()
         self.choices.set_choices(
             [
                 PersonChoice(

@@ -102,7 +102,8 @@ class PeoplePage(Page):
         )
         RowMenu(self.table, "people", self._list_actions)
         content = QWidget()
-        self._year_end, self._awaits_roster = self._build_year_end_banner(), False
+        self._year_end = self._build_year_end_banner()
+        self._awaits_roster = False
         end = button(
             _("End school &year ..."), "people.year_end", on_click=lambda: YearEndDialog(self, context).open()
         )
@@ -364,8 +365,10 @@ class EditPersonDialog(Dialog):
         FormAutosave(self, context, str(person.person))
 
     async def _save(self) -> None:
-        person, role = self._person, Role(self.role.currentData())
-        name, username = self.name.text().strip(), self.username.text().strip()
+        person = self._person
+        role = Role(self.role.currentData())
+        name = self.name.text().strip()
+        username = self.username.text().strip()
         surname = self.surname.text().strip()
         if (name, username, surname) != (person.name, person.username, person.surname):
             await api.rename(

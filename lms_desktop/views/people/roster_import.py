@@ -57,7 +57,8 @@ FIELD_LABELS = {
     RosterField.STATUS: N_("Status"),
 }
 DECISION_LABELS = {None: N_("Not decided"), True: N_("Same person"), False: N_("Different person")}
-UNCERTAIN_TAB, COURSES_TAB = 2, 3
+UNCERTAIN_TAB = 2
+COURSES_TAB = 3
 FIELDS_PER_ROW = 6
 PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
 
@@ -317,7 +318,8 @@ class ImportRosterDialog(Dialog):
         self._reinvite.setVisible(pending > 0)
 
     def _update_submit_button(self) -> None:
-        plan, confirmed = self.plan, set(self._departed.selected_people())
+        plan = self.plan
+        confirmed = set(self._departed.selected_people())
         count = sum(leaver.deactivate and leaver.account.person in confirmed for leaver in plan.departed)
         text = ngettext("&Import and deactivate {n} person", "&Import and deactivate {n} people", count)
         relabel(self.submit_button, text.format(n=count) if count else _("&Import"))
@@ -340,12 +342,14 @@ class ImportRosterDialog(Dialog):
     async def _import(self) -> None:
         """Run the import as a shell task that outlives this dialog, because it holds the invitation codes."""
         await importer.require_quorum(self._context.session)
-        leavers, archive = set(self._departed.selected_people()), set(self._archive.checked())
+        leavers = set(self._departed.selected_people())
+        archive = set(self._archive.checked())
         departures = await importer.preview_roster_departures(self._context.session, self.plan, leavers)
         await confirm_departures(
             self, self._context, (row for row in departures if row.course not in archive)
         )
-        preferences, headings = self._context.preferences, self._tables[self._sheet.currentIndex()].headings
+        preferences = self._context.preferences
+        headings = self._tables[self._sheet.currentIndex()].headings
         preferences.roster_headings = remember_mapping(headings, self._mapping(), preferences.roster_headings)
         relabel(self.cancel_button, _("&Close"))
         for widget in (self._options, self._tabs, self._reinvite):
@@ -396,7 +400,9 @@ def _preview_rows(plan: RosterPlan) -> Iterator[ImportRow]:
 
 
 def _format_change(change: AccountChange) -> str:
-    account, rename, parts = change.account, change.rename, []
+    account = change.account
+    rename = change.rename
+    parts = []
     if rename is not None:
         if rename.name != account.name:
             parts.append(_("Renamed to {name}").format(name=rename.name))

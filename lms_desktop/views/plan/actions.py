@@ -57,8 +57,12 @@ class PlanActions:
     """Commands on one loaded plan. `on_bulk_done` is called when one has finished for several items."""
 
     def __init__(self, page: Page, plan: Plan, on_bulk_done: Callable[[], None] = lambda: None) -> None:
-        self._page, self._plan, self._on_bulk_done = page, plan, on_bulk_done
-        self._context, self._session, self._course = page.context, page.session, plan.course.course
+        self._page = page
+        self._plan = plan
+        self._on_bulk_done = on_bulk_done
+        self._context = page.context
+        self._session = page.session
+        self._course = plan.course.course
 
     def _start(self, action: Callable[..., Coroutine[Any, Any, None]], *args: object) -> Callable[[], object]:
         return lambda: self._page.tasks.start(action(*args))
@@ -111,7 +115,9 @@ class PlanActions:
 
     def for_item(self, item: PlanItem) -> MenuActions:
         """Return the commands that need a single item."""
-        page, context, actions = self._page, self._context, MenuActions()
+        page = self._page
+        context = self._context
+        actions = MenuActions()
         if self._plan.can_edit and (item.record or item.draft):
             actions[_("&Edit ...")] = self._start(self.edit, item)
         if item.record and item.is_coursework:
@@ -174,7 +180,8 @@ class PlanActions:
 
     async def publish(self, items: Sequence[PlanItem]) -> None:
         """Publish the drafts among `items`, after previewing the effect of overdue work on grades."""
-        session, todo = self._session, [item for item in items if not item.record]
+        session = self._session
+        todo = [item for item in items if not item.record]
         if len(todo) == 1 and todo[0].solves and isinstance(todo[0].draft, Draft):
             await self._release(todo[0].draft)
             return
@@ -257,7 +264,8 @@ class PlanActions:
 
     async def archive(self, items: Sequence[PlanItem]) -> None:
         """Archive items, or restore them if they are all archived."""
-        archived, note = not items[0].archived, _("Archived assignments do not count towards totals.")
+        archived = not items[0].archived
+        note = _("Archived assignments do not count towards totals.")
         edits = [set_archived(item.record, archived) for item in items if item.is_coursework]
         await confirm_edits(self._page, self._context, self._course, *edits, note=note)
         await bulk.archive_items(self._session, items, archived=archived)

@@ -35,7 +35,8 @@ class BulkDialog(Dialog):
             page.messages,
             risk="danger" if prompt.danger else "visible",
         )
-        self._page, self._action = page, action
+        self._page = page
+        self._action = action
         self._progress = named(QProgressBar(textVisible=False), "bulk_dialog.progress", prompt.title)
         self._progress.hide()
         self.setAccessibleDescription(prompt.message)
@@ -78,7 +79,10 @@ class BulkScheduleDialog(BulkDialog):
             _("Schedule publication"), summarize_names([item.title for item in items]), _("&Schedule")
         )
         super().__init__(page, prompt, self._schedule)
-        self._context, self._plan, self._items, zone = page.context, plan, items, page.context.zone
+        self._context = page.context
+        self._plan = plan
+        self._items = items
+        zone = page.context.zone
         self._at = DueDateEdit("bulk_dialog.at", _("Publish on"), zone, default_publish_time(zone))
         self.add(form_field(_("&Publish on"), self._at, zone_hint(zone)))
         FormAutosave(self, page.context, f"schedule/{plan.course.course}/{items[0].plan_id}")
@@ -102,7 +106,9 @@ class BulkPostDialog(BulkDialog):
             _("Post to another course"), summarize_names([item.title for item in items]), _("&Post")
         )
         super().__init__(page, prompt, self._post)
-        self._context, self._plan, self._items = page.context, plan, items
+        self._context = page.context
+        self._plan = plan
+        self._items = items
         self._target = DropDown("bulk_dialog.course", _("Course"))
         for row in courses:
             self._target.addItem(f"{row.content.title} ({row.content.code})", row.course)

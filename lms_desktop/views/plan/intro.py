@@ -18,20 +18,21 @@ class ProgressCard(Card):
     """How much of the course a student has done, and what comes next."""
 
     def __init__(self, on_continue: Callable[[], None]) -> None:
-        self._icon, self._title = IconLabel("page", size=26), label("", "strong", wrap=True)
-        self._caption, self._count = label("", "small", wrap=True), label("", "small")
+        self._icon = IconLabel("page", size=26)
+        self._title = label("", "strong", wrap=True)
+        self._caption = label("", "small", wrap=True)
+        self._count = label("", "small")
         self._bar = named(QProgressBar(textVisible=False), "course.progress", _("Progress"))
         self._bar.setProperty("tone", "success")
         self._bar.setFixedWidth(130)
         self._continue = button(_("&Continue"), "course.continue", kind="primary", on_click=on_continue)
-        texts, meter = (
-            vbox(self._caption, self._title, gap=1),
-            vbox(None, self._count, self._bar, None, gap=4),
-        )
+        texts = vbox(self._caption, self._title, gap=1)
+        meter = vbox(None, self._count, self._bar, None, gap=4)
         super().__init__(hbox(self._icon, texts, meter, self._continue, gap=14, stretch=1), padding=14)
 
     def show_progress(self, labels: PlanLabels) -> None:
-        plan, item = labels.plan, labels.next_item
+        plan = labels.plan
+        item = labels.next_item
         done, total = count_progress(plan.items)
         self.setVisible(labels.shows_progress and total > 0)
         self._count.setText(format_progress(done, total))
@@ -88,7 +89,8 @@ class PlanIntro(QWidget):
     ) -> None:
         super().__init__()
         self._description = label("", "muted", wrap=True)
-        self._progress, self._setup = ProgressCard(on_continue), SetupCard(setup_steps)
+        self._progress = ProgressCard(on_continue)
+        self._setup = SetupCard(setup_steps)
         self._empty = EmptyState("book", "", " ")
         self.setLayout(
             vbox(self._description, self._progress, self._setup, self._empty, gap=12, margins=(0, 0, 0, 12))
@@ -102,17 +104,14 @@ class PlanIntro(QWidget):
         self._progress.show_progress(labels)
         self._setup.show_plan(plan)
         if plan.items:
-            title, message = _("No matching items"), _("Change the search or the filter.")
+            title = _("No matching items")
+            message = _("Change the search or the filter.")
         elif plan.can_edit:
-            title, message = (
-                _("Plan your course"),
-                _("Add a section for each week or topic, then fill it. You can also drop files here."),
-            )
+            title = _("Plan your course")
+            message = _("Add a section for each week or topic, then fill it. You can also drop files here.")
         else:
-            title, message = (
-                _("Nothing here yet"),
-                _("Items appear here when your instructor publishes them."),
-            )
+            title = _("Nothing here yet")
+            message = _("Items appear here when your instructor publishes them.")
         self._empty.title.setText(title)
         self._empty.message.setText(message)
         self._empty.setVisible(is_empty)

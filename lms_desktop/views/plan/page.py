@@ -95,7 +95,8 @@ class PlanPage(Page):
         self._state = context.plan_views.setdefault(route.key, PlanViewState())
         self._state.is_student_view = route.name == "student_view"
         if isinstance(route.item, PlanItem):
-            self._state.focus, self._state.position = route.item.plan_id, (route.item.plan_id, 0)
+            self._state.focus = route.item.plan_id
+            self._state.position = (route.item.plan_id, 0)
         self._moves: list[_Move] = []  # shown, but perhaps not committed yet
         steps: dict[str, Callable[[], None]] = {
             "import": self._import_course,
@@ -180,7 +181,8 @@ class PlanPage(Page):
         )
 
     def _update_toolbar(self) -> None:
-        can_edit, selection = self.plan.can_edit, self.list.selection
+        can_edit = self.plan.can_edit
+        selection = self.list.selection
         self._select_all.setVisible(can_edit and bool(self.plan.items))
         for control in (self._search, self._filter):
             control.setVisible(bool(self.plan.items))
@@ -294,7 +296,8 @@ class PlanPage(Page):
             self._index_timer.start()
 
     def _show(self) -> None:
-        words, name = self._search.text().casefold().split(), self._filter.currentData()
+        words = self._search.text().casefold().split()
+        name = self._filter.currentData()
         self.list.show_plan(
             self._labels,
             partial(self._matches, words, name) if words or self._filter.currentIndex() else None,
@@ -318,10 +321,8 @@ class PlanPage(Page):
             self.context.navigate(item_route(self.plan, self._labels.next_item))
 
     def _open(self, plan_id: int) -> None:
-        item, selecting = (
-            self._item(plan_id),
-            Qt.KeyboardModifier.ControlModifier | Qt.KeyboardModifier.ShiftModifier,
-        )
+        item = self._item(plan_id)
+        selecting = Qt.KeyboardModifier.ControlModifier | Qt.KeyboardModifier.ShiftModifier
         if self.plan.can_edit and QApplication.keyboardModifiers() & selecting:
             self.list.select(plan_id, plan_id not in self.list.selected)
         elif item.kind is ItemKind.SECTION:

@@ -53,8 +53,10 @@ class PlanList(QWidget):
         self, context: PageContext, header: QWidget, handlers: RowHandlers, collapsed: set[int]
     ) -> None:
         super().__init__()
-        self._context, self._handlers = context, handlers
-        self.collapsed, self.selected = collapsed, set[int]()
+        self._context = context
+        self._handlers = handlers
+        self.collapsed = collapsed
+        self.selected = set[int]()
         self.is_filtered = False
         self._shown: dict[int, PlanItem] = {}
         self._card_ends: set[int] = set()
@@ -74,7 +76,8 @@ class PlanList(QWidget):
         if self.acceptDrops() != plan.can_edit:  # the rows have the wrong controls
             self.view.set_keys({})
             self.setAcceptDrops(plan.can_edit)
-        self.labels, self.is_filtered = labels, matches is not None
+        self.labels = labels
+        self.is_filtered = matches is not None
         self.matching = plan if matches is None else plan.filtered(matches)
         self.selected = {key for key in self.selected if plan.can_edit and self.matching.find(key)}
         self._update()
@@ -87,7 +90,8 @@ class PlanList(QWidget):
             if item.row.is_section or item.section not in hidden
         }
         self._card_ends = set({item.section: key for key, item in self._shown.items()}.values())
-        focused, old_keys = self.view.focused_key, self.view.keys
+        focused = self.view.focused_key
+        old_keys = self.view.keys
         for key, row in list(self.view.rows.items()):
             if key in self._shown and row.name == row_name(self._shown[key]):
                 self._fill_row(row, self._shown[key])
@@ -150,7 +154,8 @@ class PlanList(QWidget):
         if previous and QApplication.keyboardModifiers() & Qt.KeyboardModifier.ShiftModifier:
             first, last = sorted(map(self.matching.items.index, (previous, items[0])))
             items += self.matching.items[first : last + 1]
-        self._last_selected, keys = plan_id, {item.plan_id for item in items}
+        self._last_selected = plan_id
+        keys = {item.plan_id for item in items}
         self.selected = self.selected | keys if is_selected else self.selected - keys - {items[0].section}
         self._update()
 
@@ -187,7 +192,8 @@ class PlanList(QWidget):
         return False
 
     def _on_editing_key(self, item: PlanItem, event: QKeyEvent) -> bool:
-        key, modifiers = event.key(), event.modifiers()
+        key = event.key()
+        modifiers = event.modifiers()
         if not self.matching.can_edit:
             return False
         if key in (Qt.Key.Key_Up, Qt.Key.Key_Down) and modifiers & Qt.KeyboardModifier.AltModifier:
@@ -203,7 +209,9 @@ class PlanList(QWidget):
         return True
 
     def _on_navigation_key(self, item: PlanItem, control: str, event: QKeyEvent) -> bool:
-        key, keys, page = event.key(), self.view.keys, self.height() // ROW_HEIGHT
+        key = event.key()
+        keys = self.view.keys
+        page = self.height() // ROW_HEIGHT
         steps: dict[int, int] = {
             Qt.Key.Key_Up: -1,
             Qt.Key.Key_Down: 1,
@@ -237,7 +245,8 @@ class PlanList(QWidget):
         ):
             self._pressed_at = None
             row.main.setDown(False)
-            drag, data = QDrag(self), QMimeData()
+            drag = QDrag(self)
+            data = QMimeData()
             data.setData(ITEM_MIME_TYPE, str(row.item.plan_id).encode())
             drag.setMimeData(data)
             area = QRect(row.main.mapTo(self.window(), QPoint()), row.main.size())
@@ -256,7 +265,8 @@ class PlanList(QWidget):
         """Return where a drop would go, and that place's height on the canvas."""
         if not self._shown:
             return Placement(), 0
-        y, shown = self.view.canvas.mapFrom(self, event.position().toPoint()).y(), list(self._shown.values())
+        y = self.view.canvas.mapFrom(self, event.position().toPoint()).y()
+        shown = list(self._shown.values())
         index = self.view.index_at(y)
         item = shown[index]
         if any(dragged.row.is_section for dragged in self._dragged_items(event)):
@@ -288,7 +298,8 @@ class PlanList(QWidget):
         event.acceptProposedAction()
 
     def _scroll_near_edge(self) -> None:
-        y, bar = self.mapFromGlobal(QCursor.pos()).y(), self.view.verticalScrollBar()
+        y = self.mapFromGlobal(QCursor.pos()).y()
+        bar = self.view.verticalScrollBar()
         if depth := min(y - SCROLL_MARGIN, 0) + max(y - self.height() + SCROLL_MARGIN, 0):
             before = bar.value()
             bar.setValue(before + depth // 2)

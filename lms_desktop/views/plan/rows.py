@@ -68,13 +68,16 @@ class PlanRow(QWidget):
         self, context: PageContext, labels: PlanLabels, item: PlanItem, handlers: RowHandlers
     ) -> None:
         super().__init__()
-        self._context, self.item, self.name = context, item, row_name(item)
+        self._context = context
+        self.item = item
+        self.name = row_name(item)
         self._is_section = item.kind is ItemKind.SECTION
         self._is_first = self._is_last = self._is_selected = False
         self._colour = "accent"
         self._shown_badges: list[tuple[str, str]] = []
         self._summary: ContentLabel | None = None
-        self._icon, self._done = IconLabel("page", size=22), IconLabel("circle", size=20)
+        self._icon = IconLabel("page", size=22)
+        self._done = IconLabel("circle", size=20)
         self._title = label(
             "", "section" if self._is_section else "subheading" if item.is_heading else "strong", wrap=True
         )
@@ -107,7 +110,8 @@ class PlanRow(QWidget):
         self.setLayout(self._body)
 
     def _add_editing_controls(self, handlers: RowHandlers) -> None:
-        plan_id, name = self.item.plan_id, self.name
+        plan_id = self.item.plan_id
+        name = self.name
         check = named(QCheckBox(), f"{name}.select", "")
         check.clicked.connect(lambda: handlers.select(plan_id, check.isChecked()))
         self.controls = {"select": check, **self.controls}
@@ -125,9 +129,13 @@ class PlanRow(QWidget):
 
     def show_item(self, labels: PlanLabels, item: PlanItem, *, is_selected: bool, is_collapsed: bool) -> None:
         """Update the row in place, so that it keeps the focus."""
-        self.item, self._is_selected, course = item, is_selected, labels.plan.course
+        self.item = item
+        self._is_selected = is_selected
+        course = labels.plan.course
         self._colour = course_role(course.course, course.content.colour)
-        details, badges, is_done = labels.details(item), labels.badges(item), labels.is_done(item)
+        details = labels.details(item)
+        badges = labels.badges(item)
+        is_done = labels.is_done(item)
         self._title.setText(item.title)
         self._details.setText("  ·  ".join(details))
         icon_name = (
@@ -184,7 +192,8 @@ class PlanRow(QWidget):
 
     def set_edges(self, *, is_first: bool, is_last: bool) -> None:
         """Say whether the row begins and ends its card."""
-        self._is_first, self._is_last = is_first, is_last
+        self._is_first = is_first
+        self._is_last = is_last
         self._body.setContentsMargins(6, 2, 6, 2 + CARD_GAP * is_last)
 
     def contextMenuEvent(self, event: QContextMenuEvent) -> None:
@@ -192,7 +201,8 @@ class PlanRow(QWidget):
             menu.popup(event.globalPos())
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        palette, overhang = theme.palette, 2 * CARD_RADIUS
+        palette = theme.palette
+        overhang = 2 * CARD_RADIUS
         top, bottom = 0.5 if self._is_first else -overhang, -CARD_GAP - 0.5 if self._is_last else overhang
         card = QRectF(self.rect()).adjusted(0.5, top, -0.5, bottom)
         with QPainter(self) as painter:

@@ -79,7 +79,8 @@ class AutogradeDialog(Dialog):
 
     async def _grade(self, grading_list: GradingList, suite: CodeTestSuite) -> None:
         self._rubric = await prepare_rubric(self._session, suite, grading_list)
-        total, maximum = self._rubric.points, grading_list.row.content.points
+        total = self._rubric.points
+        maximum = grading_list.row.content.points
         if total and total != maximum:
             text = _("The rubric adds up to {total} points, but the assignment is worth {maximum}.")
             text = text.format(total=format_points(total), maximum=format_points(maximum))

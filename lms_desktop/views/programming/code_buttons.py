@@ -27,7 +27,9 @@ class CodeButtons(QWidget):
 
     def __init__(self, page: Page, assignment: int, read_files: ProgramReader) -> None:
         super().__init__()
-        self._page, self._assignment, self._read_files = page, assignment, read_files
+        self._page = page
+        self._assignment = assignment
+        self._read_files = read_files
         self._suite = CodeTestSuite()
         self._run_button = button(_("Run"), "code.run", icon_name="play", on_click=self._run)
         self._test_button = button(_("Run tests"), "code.test", icon_name="check-circle", on_click=self._test)
@@ -76,7 +78,8 @@ class CodeButtons(QWidget):
     async def _ask(self, dialog: RunTestsDialog) -> None:
         if (result := dialog.results.table.selected_row()) is None:
             return
-        session, files = self._page.session, await self._read()
+        session = self._page.session
+        files = await self._read()
         script = choose_script(files, self._suite.script)
         row = await get_assignment(session, self._assignment)
         await draft_question(session, result, files[script], course=row.course, assignment=self._assignment)

@@ -91,7 +91,8 @@ class CaseResultsView(QWidget):
                 self._input.write(result.case.text[:_MAX_INPUT_CHARS])
                 expected, actual = map(normalize_output, (result.case.expected, result.output))
                 if result.case.any_order:
-                    expected, actual = sorted(expected), sorted(actual)
+                    expected = sorted(expected)
+                    actual = sorted(actual)
                 self._show_diff(expected, actual, result.passed)
         for view in self._views:
             view.moveCursor(QTextCursor.MoveOperation.Start)
@@ -129,7 +130,8 @@ class RunTestsDialog(Dialog):
         self, parent: QWidget, messages: Notifier, read: ProgramReader, suite: CodeTestSuite
     ) -> None:
         super().__init__(parent, "tests", _("Test results"), _("&Run again"), messages, width=1100)
-        self._read, self._suite = read, suite
+        self._read = read
+        self._suite = suite
         self._status = Banner()
         self._progress = named(QProgressBar(maximum=0, textVisible=False), "tests.progress", _("Progress"))
         self.results = CaseResultsView("tests")

@@ -34,7 +34,8 @@ class RunDialog(Dialog):
         self, parent: QWidget, messages: Notifier, read: ProgramReader, suite: CodeTestSuite
     ) -> None:
         super().__init__(parent, "run", _("Run program"), _("&Run again"), messages, width=1100)
-        self._read, self._suite = read, suite
+        self._read = read
+        self._suite = suite
         self._files: ProgramFiles = {}
         self._runner: ProgramRunner | None = None
         self._scripts = DropDown("run.script", _("File to run"))

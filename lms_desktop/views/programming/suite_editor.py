@@ -155,7 +155,8 @@ class CaseListEditor(QWidget):
     def restore_input(self, text: str) -> None:
         known = {digest: contents for contents, digest in self._digests.items()}
         saved = {case.name: _contents(case) for case in self.cases}
-        cases, absent = [], []
+        cases = []
+        absent = []
         for case, digest in msgspec.json.decode(text, type=list[tuple[CodeTest, str]]):
             if digest and digest not in known:
                 absent.append(case.name)
@@ -213,7 +214,8 @@ class CaseListEditor(QWidget):
         self._index = index
 
     def _label_fields(self, case: CodeTest) -> None:
-        title, hint = _("Input") if case.kind is CaseKind.OUTPUT else _("File contents"), ""
+        title = _("Input") if case.kind is CaseKind.OUTPUT else _("File contents")
+        hint = ""
         if is_query(case.script):
             title = _("SQL to run first")
             hint = _("One row per line, such as Rex|3. Leave it empty to use the model solution's rows.")
@@ -257,10 +259,16 @@ class SuiteForm(QWidget):
     ) -> None:
         super().__init__()
         self.setObjectName("suite.form")
-        self._session, self.messages = context.session, context.messages
-        self.tasks, self.show_error = host.tasks, host.show_error
-        self._course, self._content, self._base, self._is_published = course, content, suite, is_published
-        self._options, self._status = SuiteOptions(suite), Banner()
+        self._session = context.session
+        self.messages = context.messages
+        self.tasks = host.tasks
+        self.show_error = host.show_error
+        self._course = course
+        self._content = content
+        self._base = suite
+        self._is_published = is_published
+        self._options = SuiteOptions(suite)
+        self._status = Banner()
         entries = [
             (kind.name.lower(), "plus", _(name), partial(self._add, kind)) for kind, name in _KINDS.items()
         ]
@@ -340,7 +348,8 @@ class SuiteForm(QWidget):
         with as_input_error():
             imported = await asyncio.to_thread(read_tests, paths, self._options.script)
         cases = [case for case in self._editor.cases if case != _placeholder()]
-        indexes, first = {case.name: index for index, case in enumerate(cases)}, len(cases)
+        indexes = {case.name: index for index, case in enumerate(cases)}
+        first = len(cases)
         rows = [
             ImportRow((name, "", ""), ImportStatus.SKIPPED, (why,)) for name, why in imported.skipped.items()
         ]
@@ -404,16 +413,15 @@ class SuiteForm(QWidget):
         """Save the tests, and update the rubric and draft grades."""
         session = self._session
         suite, failures = await self._calibrate()
-        seen, self._base = self._base, await load_suite(session, course=self._course, assignment=assignment)
+        seen = self._base
+        self._base = await load_suite(session, course=self._course, assignment=assignment)
         if self._base not in (seen, suite):
             raise InvalidInputError(
                 _("Someone else changed these tests while you were editing."),
                 hint=_("Save again to replace their version, or discard your changes to keep it."),
             )
-        result, hint = (
-            await save_suite(session, suite, self._content, course=self._course, assignment=assignment),
-            "",
-        )
+        result = await save_suite(session, suite, self._content, course=self._course, assignment=assignment)
+        hint = ""
         if self._is_published and not result.is_pending:
             grading_list = await save_rescored_drafts(session, assignment=assignment)
             if suite.has_tests and any(student.saved_grade for student in grading_list.rows):

@@ -69,7 +69,8 @@ class LostChangesDialog(Dialog):
     """Lists the changes with their content. The main button restores all that can be restored."""
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
-        session, messages = context.session, context.messages
+        session = context.session
+        messages = context.messages
         super().__init__(
             parent,
             "lost_changes",
@@ -79,7 +80,8 @@ class LostChangesDialog(Dialog):
             risk="visible",
             width=900,
         )
-        self._context, self._session = context, session
+        self._context = context
+        self._session = session
         self._changes: list[LostChange] = []
         self._failures: dict[int, str] = {}
         self.table: Table[LostChange] = Table(

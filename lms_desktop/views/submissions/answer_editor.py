@@ -25,9 +25,13 @@ class AnswerSync(QWidget):
     def __init__(self, field: QPlainTextEdit, context: PageContext, assignment: int) -> None:
         super().__init__()
         self.draft = context.workspaces.typed_answer(assignment)
-        self.banner, self._status = Banner(), label("", "small", wrap=True)
-        self._field, self._submitted, self._shown = field, 0, ""
-        self._is_updating, self._refresh_status = False, context.refresh_status
+        self.banner = Banner()
+        self._status = label("", "small", wrap=True)
+        self._field = field
+        self._submitted = 0
+        self._shown = ""
+        self._is_updating = False
+        self._refresh_status = context.refresh_status
         self._reported: object = None
         self.setLayout(vbox(self._status))
         field.textChanged.connect(self._on_edit)
@@ -46,9 +50,11 @@ class AnswerSync(QWidget):
     def _update(self) -> None:
         if not isValid(self._field):
             return
-        draft, text = self.draft, self.draft.answer.text
+        draft = self.draft
+        text = self.draft.answer.text
         if text != self._shown:
-            self._shown, self._is_updating = text, True
+            self._shown = text
+            self._is_updating = True
             self._field.setPlainText(text)
             self._field.moveCursor(QTextCursor.MoveOperation.End)
             self._is_updating = False

@@ -119,7 +119,8 @@ class AssignmentPage(Page):
         )
         files = hbox(self._attachments_button, None)
         self._instructions = Card(label(_("Instructions"), "section"), ProseLayout(self._text), files, gap=10)
-        self._grade, self._versions = QWidget(), QWidget()
+        self._grade = QWidget()
+        self._versions = QWidget()
         for box in (self._grade, self._versions):
             box.setLayout(vbox())
         self._rubric = wrap_layout(vbox(gap=16))
@@ -219,7 +220,8 @@ class AssignmentPage(Page):
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Update the page from the loaded assignment."""
         self._details = details
-        content, deadline = details.row.content, details.deadline
+        content = details.row.content
+        deadline = details.deadline
         self._title.setText(content.title)
         due = (
             _("due {time}").format(time=deadline.due_text)
@@ -267,7 +269,8 @@ class AssignmentPage(Page):
         clear_layout(self._versions.layout())
         self._versions.setVisible(bool(details.versions))
         if details.versions:
-            heading, versions = _("Submission history"), details.versions
+            heading = _("Submission history")
+            versions = details.versions
             self._versions.layout().addWidget(
                 ListCard(
                     "assignment.versions",

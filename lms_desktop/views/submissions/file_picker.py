@@ -51,7 +51,8 @@ class FilePicker(QWidget):
         self._text_button = button(
             _("&Type or paste text ..."), "submission.text", kind="link", on_click=on_type
         )
-        self._required_label, self._hint_label = label("", "strong", wrap=True), label("", "small", wrap=True)
+        self._required_label = label("", "strong", wrap=True)
+        self._hint_label = label("", "small", wrap=True)
         choose = partial(choose_folder, self, _("Choose a folder"), lambda path: on_chosen((path,)))
         more = attach_menu(
             icon_button("more", "submission.more", _("More ways to add files")),

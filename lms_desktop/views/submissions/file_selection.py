@@ -52,7 +52,9 @@ class FileSelection(QWidget):
 
     def __init__(self, form: QWidget, context: PageContext, tasks: TaskScope, assignment: int) -> None:
         super().__init__()
-        self.context, self.session, self.tasks = context, context.session, tasks
+        self.context = context
+        self.session = context.session
+        self.tasks = tasks
         self._assignment = assignment
         self._details: AssignmentDetails | None = None
         self.prepared: api.PreparedSubmission | None = None
@@ -335,7 +337,8 @@ class FileSelection(QWidget):
 
     def _review_excluded(self) -> None:
         if self.prepared is not None:
-            excluded, messages = self.prepared.excluded, self.context.messages
+            excluded = self.prepared.excluded
+            messages = self.context.messages
             ExcludedDialog(
                 self, messages, excluded, lambda entries: self.add_files((), include=entries)
             ).open()
@@ -377,7 +380,8 @@ class FileSelection(QWidget):
         self._add_generated_pdf(pdf)
 
     def _remove_temp_folders(self) -> None:
-        folders, self._temp_folders = self._temp_folders, []
+        folders = self._temp_folders
+        self._temp_folders = []
         for folder in folders:
             self.context.run_in_background(
                 asyncio.to_thread(filesystem.remove_folder, folder, ignore_errors=True)

@@ -38,7 +38,9 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import ROW_HEIGHT, Column, Table
 
-MIN_SIDE_PANEL_WIDTH, SIDE_PANEL_WIDTH, MAX_SIDE_PANEL_WIDTH = 360, 440, 560
+MIN_SIDE_PANEL_WIDTH = 360
+SIDE_PANEL_WIDTH = 440
+MAX_SIDE_PANEL_WIDTH = 560
 
 
 class SubmissionHistoryPage(Page):

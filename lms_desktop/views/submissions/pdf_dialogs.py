@@ -174,7 +174,8 @@ class CombineFilesDialog(_CreatePdfDialog):
         choose_files(self, _("Choose files"), _(FILE_FILTER), self.add_files)
 
     def _update_controls(self, *_args: object) -> None:
-        index, count = self.list.currentRow(), self.list.count()
+        index = self.list.currentRow()
+        count = self.list.count()
         self.up_button.setEnabled(index > 0)
         self.down_button.setEnabled(0 <= index < count - 1)
         self.remove_button.setEnabled(index >= 0)

@@ -100,9 +100,12 @@ class QuizPanel(Card):
     """Shows a quiz's conditions and its start button. Selecting an attempt shows it in `receipt`."""
 
     def __init__(self, context: PageContext, receipt: ReceiptBox) -> None:
-        self._context, self._receipt = context, receipt
+        self._context = context
+        self._receipt = receipt
         self._route = Route("")
-        self._heading, self._facts, self._attempts = label("", "section"), vbox(), vbox(gap=0)
+        self._heading = label("", "section")
+        self._facts = vbox()
+        self._attempts = vbox(gap=0)
         self._notice = Banner()
         self._start = button("", "quiz.start", kind="primary", on_click=lambda: context.navigate(self._route))
         self._practice_route = Route("")

@@ -86,7 +86,8 @@ class ReceiptBox(QWidget):
 
     def _show(self, card: ReceiptCard | None) -> None:
         clear_layout(self._card_layout)
-        before, self.card = self.card, card
+        before = self.card
+        self.card = card
         if card is not None:
             same = before is not None and before.receipt.short_code == card.receipt.short_code
             card.set_expanded(same and before.is_expanded)
@@ -99,7 +100,8 @@ class ReceiptCard(Card):
     def __init__(self, context: PageContext, tasks: TaskScope, receipt: api.ReceiptDetails) -> None:
         super().__init__(gap=12)
         self._context = context
-        self.receipt, version = receipt, receipt.version
+        self.receipt = receipt
+        version = receipt.version
         actions = FileActions(self, context, tasks)
         name = f"receipt-{receipt.short_code}.pdf"
         is_durable = receipt.state == ItemState.DURABLE
@@ -197,7 +199,8 @@ class ReceiptCard(Card):
         self.set_expanded(not self.is_expanded)
 
     def _build_details(self) -> QGridLayout:
-        receipt, files = self.receipt, self.receipt.details.files
+        receipt = self.receipt
+        files = self.receipt.details.files
         grid = QGridLayout()
         grid.setContentsMargins(0, 0, 0, 0)
         grid.setHorizontalSpacing(14)

@@ -33,7 +33,8 @@ from lms_desktop.views.widgets.fields import DropDown
 
 async def load_rubric_cards(page: Page, details: AssignmentDetails) -> list[Card]:
     """Build the cards for an assignment's rubric and regrade requests, as far as it has them."""
-    key, grade = {"course": details.row.course, "assignment": details.row.assignment}, details.grade
+    key = {"course": details.row.course, "assignment": details.row.assignment}
+    grade = details.grade
     assessment = grade.content.rubric if grade else None
     if assessment is None and (rubric := await load_rubric(page.session, **key)):
         assessment = RubricAssessment(rubric)
@@ -72,7 +73,8 @@ def rubric_card(assessment: RubricAssessment) -> Card:
         if selection is not None and selection.comment:
             card.body.addLayout(hbox(12, label(selection.comment, wrap=True, selectable=True)))
     if (rubric := assessment.rubric).factor != UNSCALED:
-        old, new = format_points(rubric.points), format_points(rubric.factor.apply(rubric.points))
+        old = format_points(rubric.points)
+        new = format_points(rubric.factor.apply(rubric.points))
         text = _("Rescaled from {old} to {new} points").format(old=old, new=new)
         card.body.addWidget(divider())
         card.body.addWidget(label(text, "strong", wrap=True))

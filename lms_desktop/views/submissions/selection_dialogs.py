@@ -23,7 +23,8 @@ from lms_desktop.views.widgets.tables import Column, Table
 ROWS_SHOWN = 8
 QUESTIONS_SHOWN = 20
 
-PREVIEW_WIDTH, PREVIEW_HEIGHT = 760, 460
+PREVIEW_WIDTH = 760
+PREVIEW_HEIGHT = 460
 PREVIEW_CHROME_HEIGHT = 160
 """Pixels of window height that the preview dialog needs in addition to the document."""
 

@@ -47,8 +47,11 @@ class SubmitPanel(Card):
 
     def __init__(self, page: Page, assignment: int) -> None:
         super().__init__(gap=12)
-        self.context, self.session, self.tasks = page.context, page.session, page.tasks
-        self._assignment, self._on_changed = assignment, page.refresh
+        self.context = page.context
+        self.session = page.session
+        self.tasks = page.tasks
+        self._assignment = assignment
+        self._on_changed = page.refresh
         self._details: AssignmentDetails | None = None
         self._pending_item: OutboxItem | None = None
         self._wait_task: asyncio.Task[None] | None = None
@@ -170,7 +173,8 @@ class SubmitPanel(Card):
         self._closed_banner.set_message(details.deadline.late_policy_text() if is_closed else "", "warning")
 
     def _show_idle(self, details: AssignmentDetails) -> None:
-        current, deadline = details.current_version, details.deadline
+        current = details.current_version
+        deadline = details.deadline
         in_workspace = self.workspace.is_preferred
         last = self._actions if in_workspace else self.workspace
         self.body.removeWidget(last)
@@ -218,8 +222,10 @@ class SubmitPanel(Card):
         self._show_input(self._details).setFocus()
 
     def _show_review(self) -> None:
-        details, prepared = self._details, self.selection.prepared
-        current, self._has_chosen_upload = details.current_version if details else None, False
+        details = self._details
+        prepared = self.selection.prepared
+        current = details.current_version if details else None
+        self._has_chosen_upload = False
         self._title.setText(_("Resubmit assignment") if current else _("Not submitted yet"))
         notice = details.deadline.resubmit_text(current.number) if details and current else ""
         self._resubmit_label.setText(notice)
@@ -269,8 +275,11 @@ class SubmitPanel(Card):
     def _submit(self) -> None:
         if self.selection.prepared is None or self._saving:
             return
-        prepared, note = self.selection.prepared, self.note.toPlainText().strip()
-        self._saving, self._failed, self._status_refreshed = True, False, False
+        prepared = self.selection.prepared
+        note = self.note.toPlainText().strip()
+        self._saving = True
+        self._failed = False
+        self._status_refreshed = False
         self.error_banner.set_message("")
         self._title.setText(_("Submitting"))
         self.progress.show_progress(api.SubmissionProgress(None, 0, prepared.size))
@@ -346,7 +355,8 @@ class SubmitPanel(Card):
         return handled
 
     def _confirm_cancel(self) -> None:
-        item, details = self._pending_item, self._details
+        item = self._pending_item
+        details = self._details
         if item is None or details is None:
             return
 

@@ -374,10 +374,8 @@ class StageProgress(QWidget):
 
     def show_progress(self, progress: SubmissionProgress) -> None:
         """Update the stage icons and progress bars."""
-        before, self.completed_stages = (
-            self.completed_stages,
-            0 if progress.state is None else COMPLETED_STAGES[progress.state],
-        )
+        before = self.completed_stages
+        self.completed_stages = 0 if progress.state is None else COMPLETED_STAGES[progress.state]
         is_replicated = progress.replicas and all(
             replica.done >= replica.total for replica in progress.replicas
         )
@@ -385,7 +383,8 @@ class StageProgress(QWidget):
         if self.completed_stages == 1 and (is_replicated or before == 2):
             self.completed_stages = 2
         for index, (icon, text) in enumerate(zip(self._icons, self._texts, strict=True)):
-            done, is_current = index < self.completed_stages, index == self.completed_stages
+            done = index < self.completed_stages
+            is_current = index == self.completed_stages
             icon.set_icon("check-circle" if done else "clock", "success" if done else "muted")
             restyle(text, role="strong" if is_current else "" if done else "muted")
         self.bar.setVisible(progress.state is None)

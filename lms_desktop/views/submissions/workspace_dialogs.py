@@ -52,7 +52,8 @@ class WorkspaceHistoryDialog(Dialog):
             page, "workspace_history", _("Earlier versions"), _("&Restore"), page.messages, width=720
         )
         self._changes: dict[Dot, str] = {}
-        self._page, self._workspace = page, workspace
+        self._page = page
+        self._workspace = workspace
         self.table: Table[WorkspaceCheckpoint] = Table(
             "workspace_history.table",
             _("Earlier versions"),

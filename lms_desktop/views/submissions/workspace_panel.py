@@ -56,7 +56,9 @@ class WorkspacePanel(QWidget):
     ) -> None:
         super().__init__()
         self.is_preferred = False
-        self._page, self._assignment, self._on_submit = page, assignment, on_submit
+        self._page = page
+        self._assignment = assignment
+        self._on_submit = on_submit
         self.workspace: Workspace
         self._reporter: PresenceReporter
         self._is_leading = self._is_loaded = self._exists = self._can_submit = False
@@ -116,14 +118,16 @@ class WorkspacePanel(QWidget):
             "workspace.details",
             on_click=lambda: WorkspaceFilesDialog(page, self.workspace).open(),
         )
-        self._warning, self._queued = Banner("", "warning", details), Banner()
+        self._warning = Banner("", "warning", details)
+        self._queued = Banner()
         self._bar = named(QProgressBar(textVisible=False), "workspace.progress", _("Progress"))
         cancel = button(_("Cancel"), "workspace.cancel", on_click=lambda: self._task and self._task.cancel())
         self._progress = wrap_layout(hbox(self._bar, cancel, stretch=0))
         self._code = CodeButtons(page, assignment, self.read_files)
         self._code.tested.connect(self.report_tests)
         self._code.loaded.connect(self.update_status)
-        self._title, self._notice = label(_("Workspace"), "strong"), label("", "small", wrap=True)
+        self._title = label(_("Workspace"), "strong")
+        self._notice = label("", "small", wrap=True)
         header = hbox(self._title, self._offer, None, self._hand, self._more)
         notices = self._queued, self._status, self._warning, self._unsubmitted
         actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
@@ -167,16 +171,17 @@ class WorkspacePanel(QWidget):
         """Show the current sync status."""
         if not self._is_loaded:
             return
-        workspace, is_started = self.workspace, self._exists or self.workspace.is_open
+        workspace = self.workspace
+        is_started = self._exists or self.workspace.is_open
         if workspace.is_open:
-            action, status = _("Open folder"), _status_text(workspace)
+            action = _("Open folder")
+            status = _status_text(workspace)
         elif is_started:
-            action, status = (
-                _("Continue &working"),
-                "" if workspace.warning else _("Your saved work is ready to open on this computer."),
-            )
+            action = _("Continue &working")
+            status = "" if workspace.warning else _("Your saved work is ready to open on this computer.")
         else:
-            action, status = _("Start &working"), self._status.text()
+            action = _("Start &working")
+            status = self._status.text()
         relabel(self._open, action)
         relabel(self._hand, _("Lower hand") if self._reporter.hand else _("Raise hand"))
         self._queued.set_message(
@@ -305,7 +310,8 @@ class WorkspacePanel(QWidget):
 
 
 def _status_text(workspace: Workspace) -> str:
-    count, saved_at = len(workspace.state.files), workspace.state.time
+    count = len(workspace.state.files)
+    saved_at = workspace.state.time
     if not saved_at:
         return _("Save your work in the folder, with any program. It syncs automatically.")
     parts = [

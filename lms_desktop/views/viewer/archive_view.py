@@ -30,7 +30,8 @@ class ArchiveView(QTreeWidget):
         self.header().setSectionResizeMode(1, QHeaderView.ResizeMode.ResizeToContents)
         self.setUniformRowHeights(True)
         folders: dict[str, QTreeWidgetItem] = {"": self.invisibleRootItem()}
-        self._folder_icon, file_icon = icon("archive", "muted"), icon("file", "muted")
+        self._folder_icon = icon("archive", "muted")
+        file_icon = icon("file", "muted")
         for file in sorted(listing.files, key=lambda member: member.name.casefold()):
             folder, _slash, name = format_name(file.name).rpartition("/")
             item = QTreeWidgetItem(self._folder_item(folders, folder), [name, format_size(file.size)])

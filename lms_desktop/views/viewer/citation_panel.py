@@ -85,7 +85,8 @@ class CitationPanel(QWidget):
             self._stack.setCurrentWidget(self._player)
             self._player.surface.setFocus()
             return
-        file_key, page = (source.document, source.file), source.page or 1
+        file_key = (source.document, source.file)
+        page = source.page or 1
         if source.page and file_key == self._loaded_file:
             self._stack.setCurrentWidget(self.reader)
             self.reader.highlight_quote(page, source.quote)
@@ -147,7 +148,8 @@ class CitationPanel(QWidget):
         self.hide()
         self.clear()
         self.closed.emit()
-        previous_focus, self._previous_focus = self._previous_focus, None
+        previous_focus = self._previous_focus
+        self._previous_focus = None
         if had_focus and previous_focus is not None and isValid(previous_focus):
             previous_focus.setFocus()
 

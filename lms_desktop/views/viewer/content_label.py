@@ -12,7 +12,8 @@ class ContentLabel(RichTextLabel):
     def __init__(
         self, context: PageContext, course: int, object_name: str, accessible_name: str, text: str = ""
     ) -> None:
-        self._context, self.course = context, course
+        self._context = context
+        self.course = course
         super().__init__(object_name, accessible_name, text)
 
     def _parse(self, text: str) -> RichText:

@@ -119,7 +119,8 @@ class FileActions:
         self._tasks.start(self._open(_resolve(name), fetch))
 
     async def _open(self, name: str | FileEntry, fetch: FetchBytes) -> None:
-        filename, data = portable_file_name(name), await fetch()
+        filename = portable_file_name(name)
+        data = await fetch()
         await self._confirm_if_unsafe(
             filename, data, partial(self._check_out, filename, data, self._siblings())
         )
@@ -173,7 +174,8 @@ class FileActions:
 
     async def _print(self, name: str | FileEntry, fetch: FetchBytes) -> None:
         title = name if isinstance(name, str) else name.name
-        filename, data = portable_file_name(name), await fetch()
+        filename = portable_file_name(name)
+        data = await fetch()
         if needs_conversion(filename, data):
             data = (await asyncio.to_thread(convert_document, filename, data)).pdf or data
         if not (filename.lower().endswith(".pdf") or data.startswith(b"%PDF-")):

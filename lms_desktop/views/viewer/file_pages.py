@@ -114,7 +114,8 @@ class FilesPage(Page):
 
     async def _show(self, file: FileEntry) -> None:
         assert self._stored is not None
-        data, preview = await self._stored.read(file), await self._stored.read_preview(file)
+        data = await self._stored.read(file)
+        preview = await self._stored.read_preview(file)
         await self.file.show_file(file.name, data, file, container=self._stored, preview=preview)
         self.file.focus()
 
@@ -155,7 +156,9 @@ class AssignmentFilesPage(FilesPage):
             super().open_externally()
 
     async def _open_in_workspace(self) -> None:
-        source, siblings, data = self.file.path, self.file.siblings(), await self.file.data()
+        source = self.file.path
+        siblings = self.file.siblings()
+        data = await self.file.data()
         workspace, _reporter = await self.context.workspaces.attend(self.route.key)
         if workspace.row.quiz is not None:
             super().open_externally()

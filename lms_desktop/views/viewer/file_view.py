@@ -227,7 +227,8 @@ class FileView(QWidget):
         if self._preloaded is None or self._preloaded[0] is not file.data:
             return await open_file(file.preview or file.data, file.name)
         self._prerender_task.stop()
-        task, self._preloaded = self._preloaded[1], None
+        task = self._preloaded[1]
+        self._preloaded = None
         return await task
 
     def close_file(self, message: str = "") -> None:
@@ -318,7 +319,8 @@ class FileView(QWidget):
             self._add_zoom_controls(view, tools)  # only now has the view inherited its font
 
     async def _show_media(self, files: list[_OpenFile]) -> None:
-        file, subtitles = files[-1], {}
+        file = files[-1]
+        subtitles = {}
         if isinstance(file.container, StoredFiles):
             subtitles = await read_subtitles(file.container, file.name)
         self._open_files = files

@@ -106,7 +106,8 @@ class TextFindBar(_FindBar):
         self.step_match(1)
 
     def step_match(self, step: int) -> None:
-        query, moves = self.field.text(), QTextCursor.MoveOperation
+        query = self.field.text()
+        moves = QTextCursor.MoveOperation
         flags = QTextDocument.FindFlag.FindBackward if step < 0 else QTextDocument.FindFlag(0)
         previous_cursor = self._view.textCursor()
         has_match = not query or self._view.find(query, flags)
@@ -145,20 +146,24 @@ class PdfFindBar(_FindBar):
 
     def set_document(self, document: PreviewDocument | None, page_count: int) -> None:
         """Switch to a new or changed document and repeat any active search."""
-        self._document, self._page_count = document, page_count
+        self._document = document
+        self._page_count = page_count
         self.search(self.field.text() if self.isVisible() else "")
 
     def step_match(self, step: int) -> None:
         if self._current is None:
             return
-        page, number = self._current[0], self._current[1] + step
+        page = self._current[0]
+        number = self._current[1] + step
         while not 0 <= number < len(self.matches.get(page, ())):
             page = (page + step) % self._page_count
             number = 0 if step > 0 else len(self.matches.get(page, ())) - 1
         self._select_match(page, number)
 
     def search(self, query: str) -> None:
-        self._query, self.matches, self._current = query.strip(), {}, None
+        self._query = query.strip()
+        self.matches = {}
+        self._current = None
         self._search_task.stop()
         if self._query and self._document is not None:
             self._search_task.start(self._search_pages(self._document, self._query))

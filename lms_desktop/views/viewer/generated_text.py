@@ -24,7 +24,8 @@ class GeneratedText(RichTextLabel):
 
     def show_text(self, text: str, unsupported: tuple[tuple[int, int], ...] = ()) -> None:
         """Display `text`, highlighting the `unsupported` (start, end) character ranges of its source."""
-        previous, self._spans = self._spans, unsupported
+        previous = self._spans
+        self._spans = unsupported
         if text != self.text():
             self.set_text(text)
         elif unsupported != previous:

@@ -83,12 +83,14 @@ class VideoSurface(QAbstractButton):
         if frame := state.frame:
             self.image = QImage(frame.pixels, frame.width, frame.height, QImage.Format.Format_RGB32)
         if frame or (state.subtitle, not state.has_video) != (self.subtitle, self._is_audio):
-            self.subtitle, self._is_audio = state.subtitle, not state.has_video
+            self.subtitle = state.subtitle
+            self._is_audio = not state.has_video
             self.update()
 
     def paintEvent(self, event: QPaintEvent) -> None:
         with QPainter(self) as painter:
-            has_image, target = not self.image.isNull(), QRect(0, 0, 64, 64)
+            has_image = not self.image.isNull()
+            target = QRect(0, 0, 64, 64)
             painter.fillRect(
                 self.rect(), Qt.GlobalColor.black if has_image else QColor(theme.palette.sidebar)
             )
@@ -246,7 +248,8 @@ class MediaView(QWidget):
                 self._panel.toggle()
 
     def _take_changes(self) -> PlayerControls:
-        changes, self._changes = self._changes, PlayerControls()
+        changes = self._changes
+        self._changes = PlayerControls()
         size = self.surface.size() * self.surface.devicePixelRatioF()
         changes.size = size.width(), size.height()
         return changes

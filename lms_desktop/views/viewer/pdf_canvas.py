@@ -45,8 +45,10 @@ CURRENT_PAGE_LINE = 0.4  # the current page reaches this fraction of the viewpor
 HIGHLIGHT_PADDING = 1.0
 MAX_PAGE_PIXELS = 16_000_000  # larger pages are rendered at a lower resolution
 # Pages are white in both themes, so these colours are fixed too.
-HIGHLIGHT_COLOUR, UNDERLINE_COLOUR = QColor("#ffe27a"), QColor("#8a5a00")
-MATCH_COLOUR, SELECTION_COLOUR = QColor("#cfe3ff"), QColor("#9cc3ff")
+HIGHLIGHT_COLOUR = QColor("#ffe27a")
+UNDERLINE_COLOUR = QColor("#8a5a00")
+MATCH_COLOUR = QColor("#cfe3ff")
+SELECTION_COLOUR = QColor("#9cc3ff")
 
 
 class PdfCanvas(QAbstractScrollArea):
@@ -75,7 +77,8 @@ class PdfCanvas(QAbstractScrollArea):
         self._matches: Mapping[int, Sequence[TextSpan]] = {}
         self._pressed: tuple[int, tuple[float, float]] | None = None
         self._selected: tuple[int, TextSpan] = (0, TextSpan())
-        self._render_task, self._selection_task = LatestTask(self), LatestTask(self)
+        self._render_task = LatestTask(self)
+        self._selection_task = LatestTask(self)
         self.verticalScrollBar().setSingleStep(SCROLL_STEP_PX)
         self.horizontalScrollBar().setSingleStep(SCROLL_STEP_PX)
         self.viewport().setMouseTracking(True)
@@ -92,10 +95,13 @@ class PdfCanvas(QAbstractScrollArea):
         self._render_task.stop()
         self._selection_task.stop()
         self._document, self.sizes = document, [QSizeF(*size) for size in sizes]
-        self._rendered, self._failed_pages, self._matches = {}, set(), {}
+        self._rendered = {}
+        self._failed_pages = set()
+        self._matches = {}
         if document in self._prerendered:
             self._rendered[0] = self._prerendered.pop(document)
-        self._highlight, self._selected = (0, ()), (0, TextSpan())
+        self._highlight = (0, ())
+        self._selected = (0, TextSpan())
         self.page = min(self.page, max(len(self.sizes) - 1, 0))
         self._lay_out()
 
@@ -148,7 +154,8 @@ class PdfCanvas(QAbstractScrollArea):
         view = self.viewport().size()
         sizes = [(size * self._scale()).toSize().expandedTo(QSize(1, 1)) for size in self.sizes]
         width = max(max((size.width() for size in sizes), default=0) + 2 * PAGE_GAP_PX, view.width())
-        self._page_rects, height = [], PAGE_GAP_PX
+        self._page_rects = []
+        height = PAGE_GAP_PX
         for size in sizes:
             self._page_rects.append(QRect(QPoint((width - size.width()) // 2, height), size))
             height += size.height() + PAGE_GAP_PX
@@ -180,7 +187,8 @@ class PdfCanvas(QAbstractScrollArea):
 
     def page_transform(self, page: int) -> QTransform:
         """Return the map from points on the page, before the user rotated it, to viewport pixels."""
-        origin, scale = self._page_rect(page).topLeft(), self._scale()
+        origin = self._page_rect(page).topLeft()
+        scale = self._scale()
         return self._rotation(page) * QTransform(scale, 0, 0, scale, origin.x(), origin.y())
 
     def _rotation(self, page: int) -> QTransform:

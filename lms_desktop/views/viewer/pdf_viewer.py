@@ -73,11 +73,9 @@ class PdfViewer(QWidget):
         self._is_text_mode = False
         self._text_zoom = 1.0
         self._citation = (0, "")
-        self._rotate_task, self._highlight_task, self._text_task = (
-            LatestTask(self),
-            LatestTask(self),
-            LatestTask(self),
-        )
+        self._rotate_task = LatestTask(self)
+        self._highlight_task = LatestTask(self)
+        self._text_task = LatestTask(self)
         self.find_bar = PdfFindBar(area)
         self.find_bar.match_selected.connect(self._show_match)
         self.find_bar.changed.connect(lambda: self.view.set_matches(self.find_bar.matches))
@@ -246,7 +244,8 @@ class PdfViewer(QWidget):
 
     async def _reload_rotated(self) -> None:
         result = await open_preview(self._document)
-        page, (cited_page, quote) = self.page, self._citation
+        page = self.page
+        (cited_page, quote) = self._citation
         self._show(result)
         if self.pages:
             self._after_open(page, quote if cited_page == page else "")

@@ -171,7 +171,8 @@ class RichTextView(QTextBrowser):
 
     def _characters(self) -> Iterator[tuple[int, str]]:
         """Yield each character of `plain_text` with its cursor position."""
-        cursor, position = QTextCursor(self.document()), 0
+        cursor = QTextCursor(self.document())
+        position = 0
         unseen = spoken_positions(self.document())
         for char in self.toPlainText():
             if char == "\N{OBJECT REPLACEMENT CHARACTER}":
@@ -240,9 +241,12 @@ class RichTextView(QTextBrowser):
             self.scrollToAnchor(url.fragment())
 
     def _render(self) -> None:
-        document, scroll = self.document(), self.verticalScrollBar().value()
+        document = self.document()
+        scroll = self.verticalScrollBar().value()
         selection = self.textCursor()
-        anchor, position, selected = selection.anchor(), selection.position(), selection.selectedText()
+        anchor = selection.anchor()
+        position = selection.position()
+        selected = selection.selectedText()
         document.clear()
         self._image_texts.clear()
         self._image_sources.clear()
@@ -285,7 +289,8 @@ class RichTextView(QTextBrowser):
 
     def _expand(self, markup: Markup) -> str:
         def expand(tag: re.Match[str]) -> str:
-            embed, count = markup.embeds[int(tag[1])], len(self._image_texts)
+            embed = markup.embeds[int(tag[1])]
+            count = len(self._image_texts)
             html = self._embed_html(embed)
             if len(self._image_texts) > count:
                 self._image_sources[next(reversed(self._image_texts))] = embed

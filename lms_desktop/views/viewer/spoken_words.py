@@ -12,7 +12,8 @@ _SPOKEN_PROPERTY = QTextFormat.Property.UserProperty.value + 100
 
 def insert_spoken_words(document: QTextDocument, images: Mapping[str, str]) -> None:
     """Insert invisible words before each superscript, and before each image that `images` names."""
-    unseen, cursor = QTextCharFormat(), QTextCursor(document)
+    unseen = QTextCharFormat()
+    cursor = QTextCursor(document)
     unseen.setProperty(_SPOKEN_PROPERTY, True)
     unseen.setProperty(QTextFormat.Property.FontPixelSize, 1)
     unseen.setFontLetterSpacing(1)  # percent

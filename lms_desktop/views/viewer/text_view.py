@@ -143,7 +143,9 @@ def apply_highlights(block: QTextBlock, highlights: Sequence[int]) -> None:
         if token_class == "name":
             text_format.setFontWeight(QFont.Weight.Bold)
         format_range = QTextLayout.FormatRange()
-        format_range.start, format_range.length, format_range.format = start, length, text_format
+        format_range.start = start
+        format_range.length = length
+        format_range.format = text_format
         ranges.append(format_range)
     block.layout().setFormats(ranges)
     block.document().markContentsDirty(block.position(), block.length())

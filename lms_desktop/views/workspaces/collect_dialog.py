@@ -28,7 +28,9 @@ class CollectDialog(Dialog):
         super().__init__(
             page, "collect", _("Collect work"), _("Collect work"), page.messages, risk="visible", width=760
         )
-        self._page, self._assignment, self._hide_names = page, grading_list.row, hide_names
+        self._page = page
+        self._assignment = grading_list.row
+        self._hide_names = hide_names
         self.table: Table[CollectableWork] = Table(
             "collect.students",
             _("Students"),
@@ -71,7 +73,9 @@ class CollectDialog(Dialog):
         self._progress.setVisible(done < total)
 
     async def _collect(self) -> None:
-        session, queued, errors = self._page.session, [], []
+        session = self._page.session
+        queued = []
+        errors = []
         due = [work for work in self.table.rows.rows if not work.skip_reason]
         edit = changes.set_submitted(self._assignment.assignment, {work.row.student for work in due}, True)
         affected = await changes.preview_changes(session, self._assignment.course, edit)
@@ -108,7 +112,8 @@ class CollectDialog(Dialog):
 
 
 def _describe(work: CollectableWork) -> str:
-    count, current = sum(file.key != b"" for file in work.files), work.row.current_version
+    count = sum(file.key != b"" for file in work.files)
+    current = work.row.current_version
     contents = (
         _("Typed answer") if count < len(work.files) else "",
         ngettext("{n} file", "{n} files", count).format(n=count) if count else "",

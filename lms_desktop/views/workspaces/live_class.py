@@ -65,7 +65,8 @@ class LiveClassPage(Page):
         self._grading_list: GradingList | None = None
         self._activity: dict[int, StudentActivity] = {}
         self._is_projecting = False
-        self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
+        self._title = label("", "title", wrap=True)
+        self._summary = label("", "muted", wrap=True)
         self.table: Table[LiveRow] = Table(
             "live.students",
             _("Students"),
@@ -189,8 +190,10 @@ class LiveClassPage(Page):
         self._update_actions()
 
     def _row(self, row: GradingRow) -> LiveRow:
-        activity, now = self._activity[row.student], now_ms()
-        presence, notes = activity.presence, []
+        activity = self._activity[row.student]
+        now = now_ms()
+        presence = activity.presence
+        notes = []
         if presence.saved_at:
             notes.append(format_time_ago(min(presence.saved_at, now), self.context.zone, now))
         if count := presence.unsynced:

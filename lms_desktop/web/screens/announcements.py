@@ -58,7 +58,8 @@ async def _find(session: Session, announcement: int) -> AnnouncementRow:
 
 def announcement_rows(session: Session, items: Iterable[AnnouncementRow]) -> list[Element]:
     def entry(item: AnnouncementRow) -> Element:
-        href, badge = link("announcement", item.announcement), item.new and pill(_("New"), "accent")
+        href = link("announcement", item.announcement)
+        badge = item.new and pill(_("New"), "accent")
         return row(item.content.title, _byline(session, item), href, "comment", badge)
 
     return list(map(entry, items))

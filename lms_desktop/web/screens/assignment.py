@@ -52,13 +52,12 @@ from lms_desktop.wire import encode
 async def show(app: App, assignment: int) -> Element:
     session = await app.session()
     details = await api.load_assignment_details(session, assignment=assignment)
-    course, content, deadline, grade = (
-        details.row.course,
-        details.row.content,
-        details.deadline,
-        details.grade,
-    )
-    files, is_quiz = FilesAddress(Origin.ATTACHMENTS, assignment), details.row.quiz is not None
+    course = details.row.course
+    content = details.row.content
+    deadline = details.deadline
+    grade = details.grade
+    files = FilesAddress(Origin.ATTACHMENTS, assignment)
+    is_quiz = details.row.quiz is not None
     assessment = grade.content.rubric if grade else None
     if assessment is None and (rubric := await load_rubric(session, course=course, assignment=assignment)):
         assessment = RubricAssessment(rubric)
@@ -99,7 +98,8 @@ async def mark_seen(app: App, *, assignment: str) -> None:
 
 
 async def _work(app: App, details: api.AssignmentDetails) -> Content:
-    session, assignment = await app.session(), details.row.assignment
+    session = await app.session()
+    assignment = details.row.assignment
     current = details.current_version
     content: list[Content] = []
     for item in await list_rejected_submissions(session):
@@ -146,7 +146,9 @@ def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> 
 
 
 def _form(details: api.AssignmentDetails) -> Element:
-    assignment, content, current = details.row.assignment, details.row.content, details.current_version
+    assignment = details.row.assignment
+    content = details.row.content
+    current = details.current_version
     if not details.deadline.accepts_submissions:
         return part("submission.leftovers", "uploads", assignment=assignment)
     number = current.number if current and not details.pending else None
@@ -185,7 +187,8 @@ async def _find_version(session: Session, assignment: int | str, submission: int
 
 
 async def show_version(app: App, assignment: int, submission: int) -> Element:
-    session, files = await app.session(), FilesAddress(Origin.SUBMISSION, assignment, submission)
+    session = await app.session()
+    files = FilesAddress(Origin.SUBMISSION, assignment, submission)
     version = await _find_version(session, assignment, submission)
     (stored, marks), note = await files.open(session), (await decrypt_own_details(session, version)).note
     description, badge, tone = labels.describe_submission(version, session.zone)

@@ -40,14 +40,17 @@ async def show_all(app: App) -> Element:
 
 
 def course_row(course: CourseRow, route: str = "course", symbol: str = "book") -> Element:
-    content, colour = course.content, course_class(course.course, course.content.colour)
+    content = course.content
+    colour = course_class(course.course, course.content.colour)
     return row(content.title, content.code, link(route, course.course), symbol, colour=colour)
 
 
 async def show(app: App, course: int) -> Element:
     session = await app.session()
-    plan, received = await load_plan(session, course), await list_received(session)
-    labels, content = PlanLabels(plan, session.zone, True, plan.next_item(now_ms())), plan.course.content
+    plan = await load_plan(session, course)
+    received = await list_received(session)
+    labels = PlanLabels(plan, session.zone, True, plan.next_item(now_ms()))
+    content = plan.course.content
     groups: list[tuple[Content, list[Element]]] = [(None, [])]
     for item in plan.items:
         if item.is_heading:
@@ -57,7 +60,8 @@ async def show(app: App, course: int) -> Element:
         badges = [(_("Submitted"), "success")] if item.record in received else labels.badges(item)
         if item.is_done and not badges:
             badges = [(_("Done"), "success")]
-        text, colour = joined(*labels.details(item)), course_class(course, content.colour)
+        text = joined(*labels.details(item))
+        colour = course_class(course, content.colour)
         pills = [pill(*badge) for badge in badges]
         groups[-1][1].append(row(item.title, text, _link(item), item_icon(item), pills, colour=colour))
     done, total = count_progress(plan.items)
@@ -94,8 +98,10 @@ async def show_item(app: App, course: int, plan_id: int) -> Element:
 async def show_material(app: App, material: int) -> Element:
     session = await app.session()
     item = await get_material(session, material)
-    content, plan = item.content, await load_plan(session, item.course)
-    stored, files = get_stored_files(session, content), FilesAddress(Origin.MATERIAL, material)
+    content = item.content
+    plan = await load_plan(session, item.course)
+    stored = get_stored_files(session, content)
+    files = FilesAddress(Origin.MATERIAL, material)
     label = _("Link to {host}").format(host=link_host(content.link))
     before, after = plan.neighbours(material)
     steps = (

@@ -40,13 +40,17 @@ _PERIODS = ((0, N_("Today")), (1, N_("Tomorrow")), (7, N_("Next 7 days")))
 
 async def show(app: App) -> Element:
     session = await app.session()
-    student, now, zone = session.person.number, now_ms(), session.zone
-    accommodations, received = await load_accommodations(session), await list_received(session)
+    student = session.person.number
+    now = now_ms()
+    zone = session.zone
+    accommodations = await load_accommodations(session)
+    received = await list_received(session)
     courses = await session.query(list_courses, student)
     colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
 
     def entry(status: SubmissionStatusRow, detail: str, symbol: str, *badges: Content) -> Element:
-        href, colour = link("assignment", status.assignment), colours.get(status.course, "")
+        href = link("assignment", status.assignment)
+        colour = colours.get(status.course, "")
         return row(
             status.title, f"{status.course_title}\n{detail}".strip(), href, symbol, badges, colour=colour
         )

@@ -197,12 +197,14 @@ async def image(app: App, *, url: str, files: str, description: str, width: str)
 async def preview(app: App, *, files: str, index: str, position: str, progress: Progress) -> Element | None:
     stored, marks = await FilesAddress.parse(files).open(await app.session())
     file = _entry(stored, int(index))
-    kind, marks = file_type(file.name), [pair for pair in marks if pair[1].path == (file.name,)]
+    kind = file_type(file.name)
+    marks = [pair for pair in marks if pair[1].path == (file.name,)]
     unavailable = _("This file cannot be shown here. Download it to open it in another app.")
     if marks:  # They are not in the download.
         unavailable = _("This file cannot be shown here. Open it at school to see the annotations on it.")
     if kind in (FileType.OFFICE, FileType.OTHER, FileType.NOTEBOOK):
-        kind, data = FileType.PDF, await stored.read_preview(file)
+        kind = FileType.PDF
+        data = await stored.read_preview(file)
     else:
         data = await _read(stored, file, progress)
     if data is None:
@@ -236,7 +238,8 @@ async def _load_tracks(stored: StoredFiles, recording: FileEntry) -> dict[str, l
 
 
 def _lines(text: str, marks: Marks) -> Element:
-    lines, ranges = text[: rich_text.MAX_CHARS].split("\n"), [mark.lines for _number, mark in marks]
+    lines = text[: rich_text.MAX_CHARS].split("\n")
+    ranges = [mark.lines for _number, mark in marks]
     shown = (
         h("li", h("mark", line) if any(first <= index <= last for first, last in ranges) else line)
         for index, line in enumerate(lines[:MAX_LINES])
@@ -247,7 +250,8 @@ def _lines(text: str, marks: Marks) -> Element:
 
 def _draw(number: int, mark: Annotation) -> Element:
     """Draw an annotation in its own units, as `documents.annotation_shapes` does."""
-    points, shape = mark.points, None
+    points = mark.points
+    shape = None
     if mark.kind is AnnotationKind.HIGHLIGHT:
         corners = zip(points[::2], points[1::2], strict=False)
         shape = h("path.highlight", d="".join(f"M{x} {y}H{x2}V{y2}H{x}Z" for (x, y), (x2, y2) in corners))

@@ -47,7 +47,8 @@ from lms_desktop.web.screens.files import FilesAddress, Origin, list_files
 
 async def show_all(app: App) -> Element:
     session = await app.session()
-    entries, received = await own_grades.load_own_grades(session), await list_received(session)
+    entries = await own_grades.load_own_grades(session)
+    received = await list_received(session)
 
     def grade_row(entry: own_grades.StudentGradeEntry) -> Element:
         badge = (
@@ -65,13 +66,12 @@ async def show_all(app: App) -> Element:
 
 
 async def totals(app: App) -> Element | None:
-    session, entries = await app.session(), []
+    session = await app.session()
+    entries = []
     for course in await list_courses(session):
         book = await load_gradebook(session, course=course.course)
-        href, colour = (
-            link("course-grades", course.course),
-            course_class(course.course, course.content.colour),
-        )
+        href = link("course-grades", course.course)
+        colour = course_class(course.course, course.content.colour)
         for line in book.lines:
             total = h("strong", format_total(book.scheme, line.percent))
             entries.append(row(book.title, "", href, "grades", total, colour=colour))
@@ -82,7 +82,8 @@ async def show_course(app: App, course: int) -> Element:
     book = await load_gradebook(await app.session(), course=course, former=True)
     if not book.lines:
         raise not_found_error()
-    line, entries = book.lines[0], []
+    line = book.lines[0]
+    entries = []
     for item, category, score, note in explain_items(book, line):
         href = link("assignment", item.assignment.assignment) if item.assignment else ""
         entries.append(row(item.title, joined(category, note), href, "assignment", h("strong", score)))
@@ -97,7 +98,9 @@ async def show_course(app: App, course: int) -> Element:
 
 
 def grade_card(grade: ReleasedGrade, zone: str) -> Element:
-    content, assignment, annotations = grade.content, grade.row.assignment, []
+    content = grade.content
+    assignment = grade.row.assignment
+    annotations = []
     for version in grade.annotated_versions:
         text = _("View annotations") if version.is_current else _("View annotations on version {number}")
         href = link("version", assignment, version.submission)
@@ -123,7 +126,8 @@ def grade_card(grade: ReleasedGrade, zone: str) -> Element:
 
 
 def rubric_card(assessment: RubricAssessment) -> Element:
-    rubric, content = assessment.rubric, []
+    rubric = assessment.rubric
+    content = []
     for criterion in rubric.criteria:
         selection = assessment.selection(criterion)
         score = format_points_with_unit(criterion.points) if criterion.points else ""
@@ -132,13 +136,15 @@ def rubric_card(assessment: RubricAssessment) -> Element:
         lines = [h("h3.line", h("span", replace_tex(criterion.title)), score)]
         for item in criterion.items:
             mark = selection is not None and item.id in selection.items and pill(_("Applied"), "accent")
-            text, points = h("span", replace_tex(item.text)), format_item_points(criterion, item)
+            text = h("span", replace_tex(item.text))
+            points = format_item_points(criterion, item)
             lines.append(h("p.line" if mark else "p.line.muted", text, mark, points))
         content.append(
             h("div.criterion", lines, selection is not None and h("p.verbatim", selection.comment))
         )
     if rubric.factor != UNSCALED:
-        old, new = format_points(rubric.points), format_points(rubric.factor.apply(rubric.points))
+        old = format_points(rubric.points)
+        new = format_points(rubric.factor.apply(rubric.points))
         content.append(h("strong", _("Rescaled from {old} to {new} points").format(old=old, new=new)))
     if assessment.adjustment and assessment.points is not None:
         content.append(h("strong", describe_adjustment(assessment.adjustment)))

@@ -46,7 +46,8 @@ async def _selection(app: App, assignment: str) -> list[ChosenFile]:
 
 
 async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -> Element:
-    uploads, key = await _uploads(app, assignment), {"assignment": assignment, "title": title}
+    uploads = await _uploads(app, assignment)
+    key = {"assignment": assignment, "title": title}
     if sent := [upload for upload in uploads if not upload.held]:
         return _status(sent[0], call("submission.edit_files", upload=sent[0].id, note=sent[0].note, **key))
 
@@ -111,7 +112,8 @@ async def chosen(app: App, *, upload: str, assignment: str, title: str) -> Eleme
 
 async def _prepare(app: App, upload: str, assignment: str) -> PreparedSubmission:
     """Compare an upload with the last version, which at night is not in the ledger yet."""
-    session, prepared = await app.session(), await app.uploads.prepare(upload)
+    session = await app.session()
+    prepared = await app.uploads.prepare(upload)
     pending = (await load_assignment_details(session, assignment=int(assignment))).pending
     if pending and (arrival := await load_arrival_receipt(session, item=pending[0])):
         return replace(prepared, previous=None, previous_files=arrival.files)
@@ -141,7 +143,8 @@ async def _select(app: App, assignment: str, title: str, files: Sequence[ChosenF
     """
     selection: dict[str, ChosenFile] = {}
     for file in files:
-        name, path = file.name, PurePosixPath(file.name)
+        name = file.name
+        path = PurePosixPath(file.name)
         if file_type(name) is FileType.IMAGE and selection.get(name, file) != file:
             names = (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
             name = next(other for other in names if other not in selection)
@@ -196,7 +199,8 @@ async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool)
         edit = call("submission.edit_answer", assignment=assignment, upload=uploads[0].id)
         return _status(uploads[0], edit if uploads[0].names == (ANSWER_FILE_NAME,) else None)
     can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
-    draft, reuse = f"answer/{assignment}", call("submission.reuse_answer", assignment=assignment)
+    draft = f"answer/{assignment}"
+    reuse = call("submission.reuse_answer", assignment=assignment)
     return h(
         "form.stack",
         text_field(_("Your answer"), "text", draft, await app.load_draft(draft), rows=10),

@@ -77,9 +77,11 @@ def _chats(app: App) -> _Chats:
 
 async def _open_chat(app: App, topic: str, chat: Chat | None = None) -> Chat:
     """Return a topic's conversation, after replacing it with `chat` if given."""
-    session, chats = await app.session(), _chats(app)
+    session = await app.session()
+    chats = _chats(app)
     if chats.session is not session:  # the device may now belong to another student
-        chats.session, chats.by_topic = session, {}
+        chats.session = session
+        chats.by_topic = {}
     course, assignment = map(int, topic.split("/"))
     chat = chats.by_topic[topic] = (
         chat or chats.by_topic.get(topic) or Chat(session, course, assignment or None)
@@ -104,7 +106,8 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
     setting = await get_effective_setting(session, course=course, assignment=assignment)
     topic = f"{course}/{assignment}"
     await (await _open_chat(app, topic)).refresh_record_answers()
-    text, on_input = await app.load_draft(f"ask/{topic}"), call("tutor.save_question", topic=topic)
+    text = await app.load_draft(f"ask/{topic}")
+    on_input = call("tutor.save_question", topic=topic)
     question = text_field(
         _("Your question"), "text", f"ask/{topic}", text, input=on_input, required=True, enterkeyhint="send"
     )
@@ -181,7 +184,8 @@ async def ask_again(app: App, *, topic: str, index: str, confirm: bool = False, 
     """Repeat a question: to retry it, have it explained, confirm its topic or choose one of its sources."""
     chat = await _idle_chat(app, topic)
     state = chat.states[int(index)]
-    study, confirmed = state.study, confirm or state.confirmed
+    study = state.study
+    confirmed = confirm or state.confirmed
     if document:
         source = state.sources[int(document)]
         study = StudyTask(StudyKind.SUMMARY, source.document, source.file)
@@ -301,11 +305,14 @@ def _generated(state: ExchangeState, title: str) -> Element:
 
 
 def _records(answer: RecordAnswer) -> Element:
-    text, href = _("View assignment"), link("assignment", answer.number)
+    text = _("View assignment")
+    href = link("assignment", answer.number)
     if answer.target is LinkTarget.COURSE:
-        text, href = _("View course"), link("course", answer.number)
+        text = _("View course")
+        href = link("course", answer.number)
     elif answer.target in (LinkTarget.GRADES, LinkTarget.SUBMISSIONS):
-        text, href = _("View my grades"), link("grades")
+        text = _("View my grades")
+        href = link("grades")
     lines = [h("p", line) for line in answer.lines]
     return card(
         "",
@@ -329,7 +336,8 @@ def _source(source: Source, number: int, course: int) -> Element:
 
 
 async def show_history(app: App, course: int) -> Element:
-    session, entries = await app.session(), []
+    session = await app.session()
+    entries = []
     for conversation in await list_own_conversations(session, course=course):
         detail = joined(
             conversation.assignment_title, format_datetime(conversation.last_asked_ms, session.zone, now_ms())
@@ -358,7 +366,8 @@ async def compose(app: App, *, topic: str, text: str) -> Effect:
 
 
 async def show_message(app: App, course: int, assignment: int) -> Element:
-    topic, title = f"{course}/{assignment}", (await get_course(await app.session(), course)).content.title
+    topic = f"{course}/{assignment}"
+    title = (await get_course(await app.session(), course)).content.title
     draft = f"message/{topic}"
     form = h(
         "form.card",

@@ -64,7 +64,8 @@ def normalize_label(text: str) -> str:
 def suggest_mapping(headings: Sequence[str], remembered: Mapping[str, str] | None = None) -> ColumnMapping:
     """Return the likely columns of each field. The choices from `remember_mapping` take precedence."""
     choices = [(remembered or {}).get(heading.casefold()) for heading in headings]
-    recognised, mapping = _recognise(headings), {}
+    recognised = _recognise(headings)
+    mapping = {}
     for field in RosterField:
         columns = [index for index, choice in enumerate(choices) if choice == field]
         columns += [index for index in recognised.get(field, ()) if choices[index] is None]

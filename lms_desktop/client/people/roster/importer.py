@@ -49,7 +49,8 @@ async def open_roster(path: Path) -> tuple[RosterTable, ...]:
 
 async def preview_table(session: Session, table: RosterTable, options: RosterOptions) -> RosterPlan:
     """Run `plan_import` against the school's current accounts and classes."""
-    accounts, cohorts = await people.list_accounts(session), await session.query(list_cohorts)
+    accounts = await people.list_accounts(session)
+    cohorts = await session.query(list_cohorts)
     return await asyncio.to_thread(plan_import, table, options, session.cluster_id, accounts, cohorts)
 
 
@@ -155,7 +156,8 @@ async def require_quorum(session: Session) -> None:
 
 def _account_steps(session: Session, plan: RosterPlan, leavers: Sequence[Leaver]) -> Iterator[_Step]:
     for change in plan.changed:
-        name, person = change.account.name, change.account.person
+        name = change.account.name
+        person = change.account.person
         if change.rename is not None:
             yield name, partial(session.send, change.rename, label=_("Change name and username"))
         if change.role is not None:

@@ -49,7 +49,8 @@ class ItemBank:
     """
 
     def __init__(self, session: Session, course: int) -> None:
-        self.session, self.course = session, course
+        self.session = session
+        self.course = course
         self.questions: dict[int, BankQuestion] = {}
         self._batches: dict[int, _LoadedBatch] = {}
         self._latest: dict[int, BankRevision] = {}

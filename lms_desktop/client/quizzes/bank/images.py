@@ -17,7 +17,8 @@ async def embed_images(session: Session, item: QuizItem) -> QuizItem:
         NodeRequestError, CannotDecryptError: An image is not available.
         InvalidItemError: The question becomes too large.
     """
-    source, images = msgspec.json.encode(replace(item, images=())).decode(), list(item.images)
+    source = msgspec.json.encode(replace(item, images=())).decode()
+    images = list(item.images)
     for url in set(IMAGE_URL.findall(source)):
         data = await read_image(session, url)
         images.append(item_image(data, image_suffix(data) or ""))

@@ -74,7 +74,8 @@ class AttemptPage(Page):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self.assignment_id, self._route = route.key, route
+        self.assignment_id = route.key
+        self._route = route
         self.view: AttemptView | None = None
         self.instructions = ""
         self._body = vbox()
@@ -126,7 +127,8 @@ class AttemptView(QStackedWidget):
     def __init__(self, page: AttemptPage, attempt: QuizAttempt) -> None:
         super().__init__()
         self.attempt = attempt
-        self._page, self._context = page, page.context
+        self._page = page
+        self._context = page.context
         self._items: dict[int, ItemView] = {}
         self._results = AttemptResults(page.session, attempt)
         self._uploads: set[asyncio.Task[object]] = set()
@@ -147,7 +149,8 @@ class AttemptView(QStackedWidget):
         self._autosave.start(attempt.run(self.update_status))
 
     def _build(self) -> None:
-        attempt, page = self.attempt, self._page
+        attempt = self.attempt
+        page = self._page
         self._save_status, self._countdown = pill(), label("", "title")
         self._save_status.setObjectName("attempt.saved")
         self._countdown.setObjectName("attempt.timer")
@@ -162,7 +165,8 @@ class AttemptView(QStackedWidget):
         self._safety = SafetyCard("attempt.safety", self._tell_instructor)
         self._heading, self._points = label("", "section"), label("", "muted")
         self._flag = button("", "attempt.flag", kind="quiet", icon_name="flag", on_click=self._toggle_flag)
-        self._withdrawn, self._item_box = Banner(), vbox()
+        self._withdrawn = Banner()
+        self._item_box = vbox()
         self._previous = button(
             _("&Previous"), "attempt.previous", on_click=lambda: self.show_question(attempt.page - 1)
         )
@@ -300,8 +304,10 @@ class AttemptView(QStackedWidget):
 
     def update_status(self) -> None:
         """Redraw whatever has changed: the timer, the save indicator, notices and the overview."""
-        attempt, item = self.attempt, self._prompt.item
-        remaining, state = attempt.remaining_ms, attempt.state
+        attempt = self.attempt
+        item = self._prompt.item
+        remaining = attempt.remaining_ms
+        state = attempt.state
         self._countdown.setText("" if remaining is None else format_countdown(remaining))
         tone = "danger" if remaining is not None and remaining <= LOW_TIME_MS else ""
         if tone != self._countdown.property("tone"):
@@ -312,7 +318,8 @@ class AttemptView(QStackedWidget):
             self._save_status.setText(text)
             restyle(self._save_status, tone=tone)
         self._overview.refresh()
-        notice, is_withdrawn = notice_for(attempt), item in attempt.quiz.withdrawn
+        notice = notice_for(attempt)
+        is_withdrawn = item in attempt.quiz.withdrawn
         shown = (state, attempt.is_editable, attempt.row, notice, item, is_withdrawn, attempt.flagged)
         if shown == self._shown:
             return
@@ -377,7 +384,8 @@ class AttemptView(QStackedWidget):
         )
 
     def _on_timer(self) -> None:
-        window, active = self.window(), QApplication.activeWindow()
+        window = self.window()
+        active = QApplication.activeWindow()
         while active is not None and active.parentWidget() is not None:
             active = active.parentWidget()
         is_present = active is window and window.isFullScreen()
@@ -395,7 +403,8 @@ class AttemptView(QStackedWidget):
         self.update_status()
 
     def _check_answer(self) -> None:
-        view, key = self._items[self.attempt.page], self.attempt.paper.answer_key
+        view = self._items[self.attempt.page]
+        key = self.attempt.paper.answer_key
         if key is not None:
             view.show_review(key.review([view.prompt], [view.response()])[0])
             self._results.note(view.response())
@@ -422,10 +431,8 @@ class AttemptView(QStackedWidget):
         TellInstructorDialog(self, self._context, self.attempt.quiz.course, None, "").open()
 
     def _confirm_submit(self) -> None:
-        unanswered, flagged = (
-            len(self.attempt.questions) - self.attempt.answered_count,
-            len(self.attempt.flagged),
-        )
+        unanswered = len(self.attempt.questions) - self.attempt.answered_count
+        flagged = len(self.attempt.flagged)
         partly = len(self.attempt.partly_answered)
         counts = (
             (

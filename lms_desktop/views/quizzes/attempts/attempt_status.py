@@ -46,7 +46,8 @@ class QuestionOverview(Card):
 
     def refresh(self) -> None:
         """Update the buttons whose state has changed."""
-        attempt, partly = self._attempt, self._attempt.partly_answered
+        attempt = self._attempt
+        partly = self._attempt.partly_answered
         unreadable = attempt.unreadable
         complete = attempt.responses.keys() - partly - unreadable
         self._progress.setText(
@@ -63,7 +64,8 @@ class QuestionOverview(Card):
                 (prompt.item in complete, "check", "accent", _("answered")),
                 (not prompt.fields, "info", "muted", ""),
             )
-            active, is_current = [mark[1:] for mark in marks if mark[0]], position == attempt.page
+            active = [mark[1:] for mark in marks if mark[0]]
+            is_current = position == attempt.page
             if self._states[position] != (active, is_current):
                 self._states[position] = active, is_current
                 target.setIcon(icon(*active[0][:2]) if active else QIcon())

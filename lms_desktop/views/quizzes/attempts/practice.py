@@ -201,7 +201,9 @@ class PracticePage(Page):
         ]
 
     def _show_review_question(self, review: SelfMarkedQuestion) -> list[QPushButton]:
-        question, passage, response = review.question, review.passage, self.round.response
+        question = review.question
+        passage = review.passage
+        response = self.round.response
         answer = text_edit("practice.answer", _("Your answer"), response.value() if response else "", 90)
         answer.setMaximumHeight(120)
         answer.setReadOnly(self.round.is_checked)

@@ -105,7 +105,8 @@ class QuizReviewPage(Page):
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
         self._shown: tuple[ReviewedAttempt, Assignment] | None = None
-        self._title, self._summary = label("", "title", wrap=True), label("", "muted", wrap=True)
+        self._title = label("", "title", wrap=True)
+        self._summary = label("", "muted", wrap=True)
         self._cards = vbox(gap=12)
         self.set_content(ScrollPage(vbox(self._title, self._summary, gap=2), self._cards, None, width=860))
 

@@ -56,7 +56,8 @@ class MoveQuestionsDialog(Dialog):
         self.add(form_field(_("Category"), category, _("Use / for subcategories.")))
 
         async def move() -> None:
-            path, items = normalise_category(category.text()), bank.items
+            path = normalise_category(category.text())
+            items = bank.items
             result = await bank.change(
                 {key: replace(items[key], category=path) for key in ids if key in items}
             )

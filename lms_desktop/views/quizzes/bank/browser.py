@@ -89,7 +89,8 @@ class QuestionBrowser(QWidget):
         self._filter()
 
     def _filter(self) -> None:
-        words, category = self.search.text().casefold().split(), self.category.currentData()
+        words = self.search.text().casefold().split()
+        category = self.category.currentData()
         rows = tuple(
             row
             for row in self._bank.questions.values()

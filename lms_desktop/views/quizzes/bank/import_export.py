@@ -56,7 +56,8 @@ class QuestionImportDialog(_QuestionFileDialog):
 
     def __init__(self, parent: QWidget, context: PageContext, bank: ItemBank, path: Path) -> None:
         super().__init__(parent, context, "question_import", _("Import questions"), _("&Import"))
-        self._context, self._bank = context, bank
+        self._context = context
+        self._bank = bank
         self._items: list[QuizItem] = []
         self.on_submit = self._import
         self.tasks.start(self._read(path), on_error=self.show_error)

@@ -37,7 +37,8 @@ class GenerateQuestionsDialog(Dialog):
             width=760,
         )
         relabel(self.cancel_button, _("Close"))
-        self._context, self._bank = context, bank
+        self._context = context
+        self._bank = bank
         self._numbers = count(1)
         self.material = DropDown("draft_questions.material", _("Material"))
         self._progress = label("", "muted", wrap=True)
@@ -95,7 +96,8 @@ class GenerateQuestionsDialog(Dialog):
 
     def add_draft(self, draft: GeneratedQuestion) -> None:
         """Show a draft with its citation."""
-        name, source = f"draft_questions.{next(self._numbers)}", draft.source
+        name = f"draft_questions.{next(self._numbers)}"
+        source = draft.source
         card = Card(
             label(draft.item.title, "strong", wrap=True),
             RichTextLabel(f"{name}.quote", source.location, source.quote),

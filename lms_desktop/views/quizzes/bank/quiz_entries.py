@@ -113,7 +113,8 @@ class QuizEntriesField(QWidget):
     def __init__(self, context: PageContext, bank: ItemBank, entries: Sequence[QuizEntry]) -> None:
         super().__init__()
         self.setObjectName("coursework.entries")
-        self._context, self._bank = context, bank
+        self._context = context
+        self._bank = bank
         self.entries = list(entries)
         self.table: Table[tuple[int, str, str, int]] = Table(
             "coursework.questions",
@@ -131,7 +132,8 @@ class QuizEntriesField(QWidget):
         self.table.row_selected.connect(self._update_buttons)
         hint = _("Write a question, take some from the bank, or let each attempt draw its own.")
         self._empty = Card(EmptyState("question", _("No questions yet"), hint))
-        self._summary, self._problem = label("", "muted"), Banner()
+        self._summary = label("", "muted")
+        self._problem = Banner()
         self._row_buttons = (
             icon_button("edit", "coursework.edit", _("Edit"), self._edit),
             icon_button("chevron-up", "coursework.up", _("Move up"), lambda: self._move(-1)),
@@ -182,7 +184,9 @@ class QuizEntriesField(QWidget):
         return self.table.selected_row()[0]
 
     def _refresh(self) -> None:
-        plan, items, problem = QuizPlan(tuple(self.entries)), self._bank.items, ""
+        plan = QuizPlan(tuple(self.entries))
+        items = self._bank.items
+        problem = ""
         self.table.set_rows([(index, *self._describe(entry)) for index, entry in enumerate(self.entries)])
         try:
             plan_slots(plan, items)

@@ -19,8 +19,11 @@ class QuizPreviewDialog(Dialog):
         super().__init__(
             parent, "quiz_preview", _("Student preview"), _("Close"), context.messages, width=820
         )
-        self._key, self._content = key, key.content()
-        self._heading, self._score, self._card = label("", "section"), label("", "muted"), Card()
+        self._key = key
+        self._content = key.content()
+        self._heading = label("", "section")
+        self._score = label("", "muted")
+        self._card = Card()
         self._previous = button(
             _("Previous"), "quiz_preview.previous", on_click=lambda: self._show(self._index - 1)
         )

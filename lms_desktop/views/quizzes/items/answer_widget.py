@@ -99,7 +99,8 @@ class AnswerWidget(QWidget):
 
     def __init__(self, prompt: ItemPrompt, handlers: FileHandlers, prefix: str) -> None:
         super().__init__()
-        self.prompt, self.handlers = prompt, handlers
+        self.prompt = prompt
+        self.handlers = handlers
         self.prefix = prefix
         self.decimal_comma = decimal_separator() == ","
         self.inputs: list[Any] = []

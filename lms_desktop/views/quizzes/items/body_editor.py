@@ -114,7 +114,10 @@ class RowsEditor(QWidget):
         self, prefix: str, columns: Sequence[EditorColumn], empty: Any, add_text: str, initial_rows: int = 1
     ) -> None:
         super().__init__()
-        self._prefix, self._columns, self._empty, self._initial_rows = prefix, columns, empty, initial_rows
+        self._prefix = prefix
+        self._columns = columns
+        self._empty = empty
+        self._initial_rows = initial_rows
         self.rows: list[tuple[Any, dict[str, Any]]] = []
         self._grid = QGridLayout()
         self._grid.setContentsMargins(0, 0, 0, 0)
@@ -160,7 +163,8 @@ class RowsEditor(QWidget):
         ]
 
     def _append(self, record: Any) -> None:
-        number, cells = len(self.rows) + 1, {}
+        number = len(self.rows) + 1
+        cells = {}
         name = f"{self._prefix}.{number}"
         for column in self._columns:
             cell = cells[column.attribute] = column.create(
@@ -215,7 +219,9 @@ class BodyEditor(QWidget):
     ) -> None:
         super().__init__()
         self.supports = supports
-        self.prefix, self.original, self.question_text = prefix, body, question_text
+        self.prefix = prefix
+        self.original = body
+        self.question_text = question_text
         self._inputs: dict[str, Any] = {}
         self.setLayout(vbox())
         self.build()

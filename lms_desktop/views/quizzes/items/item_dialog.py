@@ -99,7 +99,9 @@ class ItemDialog(Dialog):
         categories: Sequence[str] | None = None,
     ) -> None:
         super().__init__(parent, "item_dialog", _(item.body.LABEL), _("Save"), context.messages, width=880)
-        self._save, self._original, self._session = save, item, context.session
+        self._save = save
+        self._original = item
+        self._session = context.session
         self.name = line_edit("item_dialog.name", _("Name"), item.name, 1_000)
         self.name.setPlaceholderText(_("Optional; not shown to students"))
         self.category = line_edit("item_dialog.category", _("Category"), item.category, 1_000)
@@ -174,7 +176,8 @@ class ItemDialog(Dialog):
 
     def item(self) -> QuizItem:
         """Return the question as entered. Raises `InvalidInputError` if it is not valid."""
-        text, feedback = self.text.value(), {name: field.value() for name, field in self.feedback.items()}
+        text = self.text.value()
+        feedback = {name: field.value() for name, field in self.feedback.items()}
         attribution = self.attribution.value()
         texts = (text, self.key.input_text(), *feedback.values(), self.hints.input_text(), attribution)
         skills = filter(None, map(str.strip, self.skills.toPlainText().splitlines()))

@@ -104,18 +104,22 @@ class ItemView(QWidget):
         if review.credit is None:
             return _("This question is graded by an instructor."), "accent"
         if review.credit == FULL_CREDIT:
-            text, tone = _("Correct: {points} / {possible}"), "success"
+            text = _("Correct: {points} / {possible}")
+            tone = "success"
         elif review.credit > 0:
-            text, tone = _("Partly correct: {points} / {possible}"), "warning"
+            text = _("Partly correct: {points} / {possible}")
+            tone = "warning"
         else:
-            text, tone = _("Incorrect: {points} / {possible}"), "danger"
+            text = _("Incorrect: {points} / {possible}")
+            tone = "danger"
         return text.format(
             points=format_points(review.points), possible=format_points(self.prompt.points)
         ), tone
 
     def _solution(self, review: ItemReview) -> str:
         """Return Markdown with the correct answer of each field that lost points."""
-        solution, text = Response(review.item, review.solution), ""
+        solution = Response(review.item, review.solution)
+        text = ""
         for index, (field, value, credit) in enumerate(
             zip(self.prompt.fields, review.solution, review.parts or (review.credit,), strict=False)
         ):

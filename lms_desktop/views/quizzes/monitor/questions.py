@@ -76,7 +76,8 @@ class ItemAnalysisTab(QWidget):
 
     def __init__(self, page: Page, scorer: QuizScorer, overview: QWidget) -> None:
         super().__init__()
-        self._page, self._scorer = page, scorer
+        self._page = page
+        self._scorer = scorer
         self._results: QuizResults
         self._shown: AnalysedQuestion | None = None
         self.table: Table[AnalysedQuestion] = Table(
@@ -137,7 +138,8 @@ class ItemAnalysisTab(QWidget):
 
     def show_results(self, results: QuizResults, statistics: Mapping[int, ItemStatistics]) -> None:
         """List the questions in the author's order, with those that nobody has drawn last."""
-        self._results, key = results, results.key
+        self._results = results
+        key = results.key
         rows = [
             AnalysedQuestion(
                 index,
@@ -184,25 +186,24 @@ class ItemAnalysisTab(QWidget):
                 self._details.addWidget(ItemText(f"analysis.options.{position}", legend, row.item.images))
 
     def _ask_withdraw(self) -> None:
-        page, quiz, row = self._page, self._results.quiz, self._shown
+        page = self._page
+        quiz = self._results.quiz
+        row = self._shown
         if row is None:
             return
-        title, text = (
-            _("Withdraw question"),
-            _("Everyone who was given it gets its full points. Their answers are kept."),
-        )
+        title = _("Withdraw question")
+        text = _("Everyone who was given it gets its full points. Their answers are kept.")
         if quiz.settings.practice:
             text = _("It is no longer asked in practice. Answers in attempts are kept.")
         if row.is_withdrawn:
-            title, text = (
-                _("Reinstate question"),
-                _("It is scored again. Students who skipped it get no points for it."),
-            )
+            title = _("Reinstate question")
+            text = _("It is scored again. Students who skipped it get no points for it.")
         dialog = Dialog(page, "withdraw_question", title, title, page.messages, risk="visible")
         dialog.add(label(row.item.title, "strong", wrap=True), label(text, wrap=True))
 
         async def save() -> None:
-            results, withdrawn = await self._scorer.load(), not row.is_withdrawn
+            results = await self._scorer.load()
+            withdrawn = not row.is_withdrawn
             await confirm_rescoring(dialog, page, results, results.with_withdrawn(row.index, withdrawn))
             await send(page, withdraw_question(page.session, quiz, row.index, withdrawn=withdrawn))
 
@@ -210,7 +211,8 @@ class ItemAnalysisTab(QWidget):
         dialog.open()
 
     async def _edit_key(self) -> None:
-        page, row = self._page, self._shown
+        page = self._page
+        row = self._shown
         if row is None:
             return
         bank = ItemBank(page.session, self._results.quiz.course)
@@ -260,7 +262,9 @@ def _option_name(option: int) -> str:
 
 def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
     """Return a title and bars for each field. Correct answers have a tick as well as a colour."""
-    statistics, fields, charts = row.statistics, row.item.body.fields(), []
+    statistics = row.statistics
+    fields = row.item.body.fields()
+    charts = []
     if any(scored.is_manual and not scored.review_reason for scored in statistics.responses):
         shares = (scored.result.review.credit for scored in statistics.responses)
         return [
@@ -272,10 +276,8 @@ def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
     solution = Response(row.index, row.item.body.solution())
     for position, field in enumerate(fields):
         if field.options:
-            counts, correct = (
-                statistics.option_counts(field, position),
-                solution.chosen(len(field.options), position),
-            )
+            counts = statistics.option_counts(field, position)
+            correct = solution.chosen(len(field.options), position)
             answers = [
                 ((_option_name(option), option in correct), counts[option])
                 for option in range(len(field.options))

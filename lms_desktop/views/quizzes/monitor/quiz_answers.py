@@ -45,8 +45,10 @@ class BackgroundScoring:
     """Keeps a quiz's draft grades up to date while a page is open. Leaving the page cancels it."""
 
     def __init__(self, page: Page, assignment: int, former: tuple[int, ...] = ()) -> None:
-        self.scorer, self.progress = QuizScorer(page.session, assignment, former), label("", "muted")
-        self._page, self._is_due = page, False
+        self.scorer = QuizScorer(page.session, assignment, former)
+        self.progress = label("", "muted")
+        self._page = page
+        self._is_due = False
         self._retry = QTimer(page, singleShot=True, interval=RETRY_MS)
         self._retry.timeout.connect(self.request)
 
@@ -68,7 +70,8 @@ class BackgroundScoring:
     async def add_warnings(self, release: Dialog) -> None:
         """Add what is easily overlooked in a quiz to the release dialog."""
         results = await self.scorer.load()
-        histories, settings = results.histories, results.quiz.settings
+        histories = results.histories
+        settings = results.quiz.settings
         attempts = [history for submitted in histories.values() for history in submitted]
         if any(
             len(history.versions) > 1 or (history.submitted and history.submitted.is_late)
@@ -122,8 +125,11 @@ class _MarkEditor(QWidget):
         self, number: int, scored: ScoredResponse, mark: ResponseMark, save: Callable[[ResponseMark], None]
     ) -> None:
         super().__init__()
-        self._maximum, self._saved, self._save = scored.prompt.points, mark, save
-        name, points = f"grading.mark.{number}", "" if mark.points is None else format_points(mark.points)
+        self._maximum = scored.prompt.points
+        self._saved = mark
+        self._save = save
+        name = f"grading.mark.{number}"
+        points = "" if mark.points is None else format_points(mark.points)
         self.points = line_edit(
             f"{name}.points", _("Points for question {number}").format(number=number), points, 8
         )
@@ -146,7 +152,8 @@ class _MarkEditor(QWidget):
         self.setLayout(vbox(row, self._error))
 
     def flush(self) -> None:
-        points, problem = self._saved.points, ""
+        points = self._saved.points
+        problem = ""
         try:
             points = parse_points(self.points.text(), maximum=self._maximum)
         except InvalidInputError as error:
@@ -162,7 +169,8 @@ class QuizAnswersPane(QWidget):
 
     def __init__(self, page: Page, assignment: int, former: tuple[int, ...] = ()) -> None:
         super().__init__()
-        self._page, self.scoring = page, BackgroundScoring(page, assignment, former)
+        self._page = page
+        self.scoring = BackgroundScoring(page, assignment, former)
         self._choices: list[tuple[AttemptHistory, AttemptVersion]] = []
         self._editors: list[_MarkEditor] = []
         self._saving = asyncio.Lock()
@@ -178,7 +186,8 @@ class QuizAnswersPane(QWidget):
             "grading.use_version",
             on_click=lambda: page.tasks.start(self._use_version(), busy=self._use),
         )
-        self._notice, self._cards = Banner(action=self._use), vbox(gap=12)
+        self._notice = Banner(action=self._use)
+        self._cards = vbox(gap=12)
         route = Route("coursework", assignment, _("Quiz"))
         overview = button(
             _("Monitor and results"),

@@ -71,7 +71,8 @@ class MonitorRow:
     @property
     def status(self) -> tuple[str, str]:
         """A label and its colour tone."""
-        live, submission = self.live, self.grading.current_version
+        live = self.live
+        submission = self.grading.current_version
         if live is None and not self.grading.is_assigned:
             return _("Not assigned"), ""
         if live is None:
@@ -180,7 +181,8 @@ class StudentMonitor(QWidget):
             "monitor.give_back",
             on_click=lambda: page.tasks.start(self._give_back(), busy=self._refund),
         )
-        self._offline, self._lost = Banner(), Banner(action=self._refund)
+        self._offline = Banner()
+        self._lost = Banner(action=self._refund)
         self._hint = label("", "small", wrap=True)
         actions = FlowLayout(
             self._start,
@@ -198,7 +200,8 @@ class StudentMonitor(QWidget):
 
     async def show_results(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
         """Show new results. `totals` has each student's points, or None if answers await grading."""
-        self._results, self._totals = results, totals
+        self._results = results
+        self._totals = totals
         self._extra = await load_extra_time(self._page.session, results.quiz.course)
         hints = [_("Actions apply to the selected students, or to everyone if nobody is selected.")]
         if results.quiz.settings.exam_mode:
@@ -208,7 +211,8 @@ class StudentMonitor(QWidget):
 
     async def poll(self) -> None:
         """Read the latest heartbeats, and collect overdue attempts unless time could still be given back."""
-        session, tasks = self._page.session, self._page.tasks
+        session = self._page.session
+        tasks = self._page.tasks
         attempts = {
             live.row.student: live
             for live in await proctoring.load_live_attempts(session, self._results.quiz)
@@ -235,7 +239,8 @@ class StudentMonitor(QWidget):
             tasks.start(self._collect_answers(overdue), key="collect")
 
     def _row(self, row: GradingRow, live: LiveAttempt | None, names: Mapping[int, str]) -> MonitorRow:
-        quiz, histories = self._results.quiz, self._results.histories.get(row.student, [])
+        quiz = self._results.quiz
+        histories = self._results.histories.get(row.student, [])
         presence = live.presence if live else None
         versions = [version for history in histories for version in history.versions]
         exits = max(
@@ -244,7 +249,8 @@ class StudentMonitor(QWidget):
                 *(version.save.answers.window_exits for version in versions),
             ]
         )
-        extra, lost = self._extra.get(row.student), live.lost_minutes if live else 0
+        extra = self._extra.get(row.student)
+        lost = live.lost_minutes if live else 0
         is_start_missing = (live and live.is_start_missing) or any(
             history.is_start_missing for history in histories
         )
@@ -286,7 +292,8 @@ class StudentMonitor(QWidget):
         return row.is_running or row.is_reopened or row.grading.student in self._results.quiz.sitting
 
     def _update_actions(self) -> None:
-        settings, is_instructor = self._results.quiz.settings, self._results.grading_list.course.is_staff
+        settings = self._results.quiz.settings
+        is_instructor = self._results.grading_list.course.is_staff
         selected = self.table.selected_rows()
         is_timed = any(row.remaining_ms is not None for row in self.table.rows.rows)
         can_end = any(map(self._can_end, self.table.rows.rows))
@@ -318,7 +325,8 @@ class StudentMonitor(QWidget):
         self._page.context.navigate(Route("grading", quiz.assignment, quiz.title, row.grading.student))
 
     def _ask_start(self) -> None:
-        page, quiz = self._page, self._results.quiz
+        page = self._page
+        quiz = self._results.quiz
         text = _(
             "These students can open the questions. If anyone is absent, select only those who are here."
         )
@@ -329,7 +337,8 @@ class StudentMonitor(QWidget):
         dialog.open()
 
     def _ask_end(self) -> None:
-        page, quiz = self._page, self._results.quiz
+        page = self._page
+        quiz = self._results.quiz
         text = _("Attempts in progress are submitted as they are.")
         dialog = StudentActionDialog(page, "end_exam", _("End now"), text, self._targets(self._can_end))
 
@@ -379,7 +388,8 @@ class StudentMonitor(QWidget):
         dialog.open()
 
     async def _collect_answers(self, students: Sequence[GradingRow]) -> None:
-        session, quiz = self._page.session, self._results.quiz
+        session = self._page.session
+        quiz = self._results.quiz
         names = {row.student: row.name for row in students}
         attempts = [
             history

@@ -28,8 +28,10 @@ class QuizResultTabs:
     """The widgets of a published quiz. While they exist, attempts are collected when overdue, and scored."""
 
     def __init__(self, page: Page, assignment: int) -> None:
-        self._page, self._assignment = page, assignment
-        self.session, self.tasks = page.session, page.tasks
+        self._page = page
+        self._assignment = assignment
+        self.session = page.session
+        self.tasks = page.tasks
         self._scoring = BackgroundScoring(page, assignment)
         self.counts = label("", "muted", wrap=True)
         self.status = wrap_layout(hbox(self.counts, self._scoring.progress, stretch=0))
@@ -68,7 +70,8 @@ class QuizResultTabs:
             self._timer.start()
 
     def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
-        rows, points = results.grading_list.rows, [total for total in totals.values() if total is not None]
+        rows = results.grading_list.rows
+        points = [total for total in totals.values() if total is not None]
         drafts = sum(row.has_unreleased_changes and totals.get(row.student, 0) is not None for row in rows)
         text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")
         self.counts.setText(

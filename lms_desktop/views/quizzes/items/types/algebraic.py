@@ -40,7 +40,8 @@ _DOMAIN_COLUMNS = 3
 class AlgebraicWidget(ShortAnswerWidget):
     def build(self) -> None:
         super().build()
-        field, rules = self.prompt.fields[0], []
+        field = self.prompt.fields[0]
+        rules = []
         if field.variables:
             rules.append(_("Variables: {names}.").format(names=", ".join(field.variables)))
         if field.form != "any":
@@ -96,7 +97,8 @@ class AlgebraicEditor(BodyEditor):
     PROMPT_ATTRIBUTES = ("variables", "form", "simplified")
 
     def build(self) -> None:
-        title, hint = _("Variables"), _("List names such as x, y, v0.")
+        title = _("Variables")
+        hint = _("List names such as x, y, v0.")
         self.bind("variables", TextInput(f"{self.prefix}.variables", title), title, hint)
         self._domains = _DomainsInput(f"{self.prefix}.domain")
         self.bind("domains", self._domains)

@@ -53,7 +53,8 @@ class _TextWithBlanks(ItemText):
         self._placeholders = {}
         html = super()._expand(markup)
         for number, field in enumerate(self._inputs, 1):
-            char_width, size = field.fontMetrics().averageCharWidth(), field.sizeHint()
+            char_width = field.fontMetrics().averageCharWidth()
+            size = field.sizeHint()
             width = BLANK_WIDTH_CHARS * char_width
             field.resize(
                 min(size.width(), 2 * width) if isinstance(field, OptionInput) else width, size.height()
@@ -89,7 +90,8 @@ class _TextWithBlanks(ItemText):
 class BlanksWidget(AnswerWidget):
     def build(self) -> None:
         for index, field in enumerate(self.prompt.fields):
-            name, title = f"{self.prefix}.blank.{index + 1}", _("Blank {number}").format(number=index + 1)
+            name = f"{self.prefix}.blank.{index + 1}"
+            title = _("Blank {number}").format(number=index + 1)
             widget = self.register(
                 OptionInput(name, title, field) if field.options else TextInput(name, title)
             )
@@ -137,7 +139,8 @@ class BlanksEditor(BodyEditor):
 
     def _append(self, blank: Blank) -> None:
         number = len(self._blanks) + 1
-        name, title = f"{self.prefix}.blank.{number}", _("Blank {number}").format(number=number)
+        name = f"{self.prefix}.blank.{number}"
+        title = _("Blank {number}").format(number=number)
         editor = BLANK_EDITORS[type(blank.body)][1](name, blank.body, self.question_text, self.supports)
         weight = named(QSpinBox(maximum=max(100, blank.weight)), f"{name}.weight", _("Weight"))
         weight.setValue(blank.weight)
@@ -162,7 +165,8 @@ class BlanksEditor(BodyEditor):
         self.question_text.insertPlainText(blank_marker(len(self._blanks)))
 
     def _remove(self, number: int) -> None:
-        blanks, self._blanks = self.value().blanks, []
+        blanks = self.value().blanks
+        self._blanks = []
         clear_layout(self._cards)
         for blank in blanks[: number - 1] + blanks[number:]:
             self._append(blank)

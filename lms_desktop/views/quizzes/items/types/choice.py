@@ -98,7 +98,8 @@ class OptionRows(RowsEditor):
         self._is_custom = shares != self._default_credits([share > 0 for share in shares])
 
     def leading_widget(self, name: str, cells: dict[str, Any]) -> QWidget:
-        box, credit = FlagInput(f"{name}.correct", _("Correct")), cells["credit"]
+        box = FlagInput(f"{name}.correct", _("Correct"))
+        credit = cells["credit"]
         box.setChecked(credit.value() > 0)
 
         def on_box() -> None:

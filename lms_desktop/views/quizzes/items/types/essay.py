@@ -47,7 +47,8 @@ class EssayWidget(AnswerWidget):
     def build(self) -> None:
         super().build()
         self._edit = self.register(EssayInput(f"{self.prefix}.answer", _("Your answer"), lines=8))
-        self._count, self._warning = label("", "muted"), Banner()
+        self._count = label("", "muted")
+        self._warning = Banner()
         add_to_layout(self.body, (self._edit, self._count, self._warning))
         self._edit.changed.connect(self._update_count)
         self._update_count()

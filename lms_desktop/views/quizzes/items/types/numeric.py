@@ -35,7 +35,8 @@ _PERCENT_TITLES = {
 
 def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
     """Create a label that follows the owner's number or expression at `index`."""
-    reading, edit = label("", "muted", wrap=True), owner.inputs[index]
+    reading = label("", "muted", wrap=True)
+    edit = owner.inputs[index]
     reading.setObjectName(f"{edit.objectName()}.reading")
 
     def update(is_marked: bool = False) -> None:
