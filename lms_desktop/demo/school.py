@@ -73,7 +73,9 @@ class DemoSchool:
         )
         self.people: list[DemoPerson] = []
         self.has_courses = False
-        """Set before `seed` returns if only the tutor and the other nodes are still to come."""
+        """Set before `seed` returns once there is enough content for people to start signing in."""
+        self.sample_work_index = 0
+        """The log index of the last sample submission or grade, if any can follow `has_courses`."""
         self.encoder_download = EncoderDownload()
         self.after_seed: Callable[[], Awaitable[object]] | None = None
         """The launcher awaits this once the school is populated."""

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Final
 
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.concurrency import run_concurrently
@@ -17,12 +18,15 @@ from lms_desktop.demo.content import algorithms, biology, discussions, reading
 from lms_desktop.demo.content.homework import check_sample_files
 from lms_desktop.demo.content.lab_group import ASSISTANT
 from lms_desktop.demo.content.people import CLASS, CLASS_TITLE, NEWCOMER, PASSPHRASE
-from lms_desktop.demo.content.term import Classroom, PastSession, Term
+from lms_desktop.demo.content.term import Classroom, PastSession, Term, school_time, week_start
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import INSTRUCTOR, NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
+
+_WINDOWS_OPEN_DAY: Final = week_start(5)
+"""Signing in takes about as long as the rest of the term. An earlier window would reload for every lesson."""
 
 
 class WeekSixSchool(DemoSchool):
@@ -44,7 +48,7 @@ class WeekSixSchool(DemoSchool):
     async def _populate(self, on_progress: Callable[[str], None]) -> None:
         """The class comes first, then its work, then the other nodes."""
         administrator, self._classroom = await self._seed_past(on_progress)
-        self.has_courses = True
+        self.sample_work_index = (await self.nodes[0].status()).commit
         on_progress(_("Connecting computers B and C"))
         await self.join_other_nodes(administrator)
         await self.confirm_storage_nodes(administrator)
@@ -74,12 +78,16 @@ class WeekSixSchool(DemoSchool):
             (assistant,) = await self._add_accounts(administrator, (ASSISTANT,))
             assistant.sign_out()
             biology.schedule(term, await self._create_elective(classroom), assistant.person.number)
+            term.at(school_time(_WINDOWS_OPEN_DAY, "08:00"), self._allow_windows)
             await term.play()
         finally:
             self._clock.catch_up()
             self.nodes[0].command = self._ordinary_command
         await people.add_person(administrator, person=NEWCOMER)
         return administrator, classroom
+
+    async def _allow_windows(self) -> None:
+        self.has_courses = True
 
     async def _add_accounts(self, administrator: Session, new: Sequence[NewPerson]) -> list[Session]:
         """Invite people in one batch, let each accept, and return their sessions in the same order."""

@@ -65,6 +65,11 @@ async def _watch_gradebook(launcher: Any) -> None:
     _record("grades")
 
 
+async def _seed_and_record(school: DemoSchool, on_progress: Callable[[str], None]) -> None:
+    await _seed(school, on_progress)
+    _record("seeded")
+
+
 async def _timed_seed(school: DemoSchool, on_progress: Callable[[str], None]) -> None:
     from PySide6.QtCore import QTimer
     from PySide6.QtWidgets import QApplication
@@ -72,9 +77,9 @@ async def _timed_seed(school: DemoSchool, on_progress: Callable[[str], None]) ->
     (launcher,) = (widget for widget in QApplication.topLevelWidgets() if widget.objectName() == "launcher")
     try:
         watchers = [_watch_gradebook(launcher)] if hasattr(launcher, "open_as") else []
-        await asyncio.gather(_seed(school, on_progress), *watchers)
-        for name in ("class", "grades", "seeded"):
-            _record(name)
+        await asyncio.gather(_seed_and_record(school, on_progress), *watchers)
+        _record("class")
+        _record("grades")
         print(json.dumps(_figures), flush=True)
     finally:
         QTimer.singleShot(0, launcher.close)

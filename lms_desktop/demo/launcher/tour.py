@@ -1,6 +1,6 @@
 """The tour's steps: where each one starts, and how the school's records show that it was done.
 
-Windows open once the sample work and grades are in the log, so only later entries count.
+Only log entries after the window's first sign-in, and after the sample work and grades, count.
 """
 
 from __future__ import annotations

@@ -179,7 +179,7 @@ class DemoLauncherWindow(QWidget):
             if not window.node.is_alive:
                 self._power_cuts[username] = window.node.name
                 self._release(username)
-            elif not self.tasks.is_running(f"check {username}"):
+            elif not self._seed_step and not self.tasks.is_running(f"check {username}"):
                 self._check_steps_soon(window)
         self._refresh()
 
@@ -192,9 +192,10 @@ class DemoLauncherWindow(QWidget):
         session = window.unlocked_session
         if session is None:
             return
+        after = max(window.start_index, self.school.sample_work_index)
         with contextlib.suppress(ClientError):  # the next poll tries again
             for step in WINDOW_STEPS:
-                if step not in self.tour.done and await step.has_happened(session, window.start_index):
+                if step not in self.tour.done and await step.has_happened(session, after):
                     self.tour.tick_off(step)
             window.checked_index = index
 
@@ -246,7 +247,8 @@ class DemoLauncherWindow(QWidget):
         for username, step in list(self._requests.items()):
             person = self._find_person(username)
             node = self._choose_node()
-            if person is None or node is None:
+            lacks_content = step is not None and bool(self._seed_step)
+            if person is None or node is None or lacks_content:
                 continue
             del self._requests[username]
             window = self.windows.get(username) or self._create_window(node, person)
