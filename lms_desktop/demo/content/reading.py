@@ -32,7 +32,7 @@ async def _catch_up(classroom: Classroom) -> None:
         for status in await student.query(list_student_statuses, person.number, ()):
             if status.released is not None:
                 marks.append(GradeSeen(status.released))
-            elif status.is_outstanding:
+            elif status.is_outstanding or status.is_practice:
                 marks.append(AssignmentSeen(status.assignment))
         for row in await student.query(list_unread_materials, person.number):
             if performance(person.username, row.content.title) >= _LEAST_PERFORMANCE_TO_READ:
