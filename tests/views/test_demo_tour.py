@@ -158,10 +158,13 @@ def test_class_continues_without_the_leader_and_waits_without_a_majority(
     mia = window_of(run, launcher, "mia")
     assert mia.node.name != first.name
 
-    press(run, launcher, "tour.power")
+    step_button = find(launcher, "tour.power")
+    step_button.setFocus()
+    step_button.click()
     run.until(lambda: launcher.tour.done == {tour.POWER_OFF})
     second = watcher.leader
     assert second.term > first.term
+    assert launcher.focusWidget() is step_button, "another key press must not reach a different button"
     assert f"{second.name} was elected in term {second.term}." in picture.events.text()
     assert f"Class continues without computer {first.name}" in picture.headline.text()
     assert submit_homework(run, launcher) is mia

@@ -203,8 +203,7 @@ class DemoLauncherWindow(QWidget):
         self._open_requested_windows()
         self.picture.refresh(is_ready=not self._seed_step)
         self.model.show_encoder_download()
-        can_cut_power = self.watcher.leader is not None and not self._seed_step
-        self.tour.rows[POWER_OFF].button.setEnabled(can_cut_power or POWER_OFF in self.tour.done)
+        self.tour.rows[POWER_OFF].button.setEnabled(not self._seed_step)
         self._accounts.setEnabled(self._can_open and bool(self.school.people))
         for _name, person, _icon, _text, caption in ROLES:
             self.captions[person.username].setText(self._caption(person.username, caption, person.name))
@@ -305,6 +304,8 @@ class DemoLauncherWindow(QWidget):
             self.open_as(STUDENTS[0].username)
         elif leader is not None and self.school.node(leader.name).is_alive:
             self._toggle_power(leader.name)
+        else:
+            self.messages.info(_("There is no leader at the moment."))
 
     def _toggle_power(self, name: str) -> None:
         if not self.tasks.is_running(f"power {name}"):
