@@ -193,7 +193,7 @@ def machine_data_dir() -> Path:
 
 
 def user_data_dir() -> Path:
-    """Return the OS user's private folder for encrypted drafts and window geometry."""
+    """Return the OS user's private folder for local autosaves and window geometry."""
     override = os.environ.get("LMS_DESKTOP_USER_DATA")
     if override:
         return Path(override)

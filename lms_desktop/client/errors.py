@@ -155,7 +155,7 @@ class UntrustedKeyError(ClientError):
 
 
 class FileWriteError(ClientError):
-    """A local file, such as an export, receipt or draft, could not be written, opened or printed."""
+    """A local file, such as an export, receipt or autosave, could not be written, opened or printed."""
 
 
 class TutorDisabledError(ClientError):

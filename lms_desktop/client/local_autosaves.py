@@ -3,6 +3,9 @@
 The key is derived from the user's private encryption key and file names are keyed hashes, so a copy of the
 folder reveals neither names nor contents. Each name starts with an ID of the key, so autosaves from before
 a key reset are recognised and never overwritten.
+
+The store also keeps other private state, such as pending uploads and receipts. Its folder, file extension and
+domain tags say "draft" because they are part of a released format.
 """
 
 import asyncio

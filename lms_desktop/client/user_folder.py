@@ -1,4 +1,4 @@
-"""The version of the OS user's folder, which holds drafts, working copies and workspaces.
+"""The version of the OS user's folder, which holds local autosaves, working copies and workspaces.
 
 Its files are encrypted for people who may not be signed in, so they are never migrated: each release reads
 the records of all earlier ones. A release that changes the layout raises `FORMAT`, to keep older ones out.

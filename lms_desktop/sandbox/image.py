@@ -93,12 +93,12 @@ def _build(image: Path, on_progress: Callable[[str], object], stop: threading.Ev
         if output.exists():
             return
         with tempfile.TemporaryDirectory(dir=image.parent, ignore_cleanup_errors=True) as folder:
-            draft = Path(folder, output.name)
-            request = msgspec.json.encode([str(snapshot), str(draft)])
+            staged = Path(folder, output.name)
+            request = msgspec.json.encode([str(snapshot), str(staged)])
             report = run_limited("sandbox-build", request, _BUILD_LIMITS, stop)
             if not report.endswith(b"done"):
                 raise OSError(report.decode(errors="replace")[-500:])
-            filesystem.replace(draft, output)
+            filesystem.replace(staged, output)
 
     while not (stop and stop.is_set()):
         with suppress(Timeout), FileLock(image.with_name("build.lock"), timeout=0.5):

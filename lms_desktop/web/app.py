@@ -1,4 +1,4 @@
-"""The state that all screens share: the pairing, the connection, drafts and unsent work."""
+"""The state that all screens share: the pairing, the connection, autosaves and unsent work."""
 
 import asyncio
 import contextlib
@@ -125,7 +125,7 @@ class App:
             raise error
 
     async def forget(self) -> None:
-        """Delete the secret and the student's drafts and unsent work. If online, also revoke the device."""
+        """Delete the secret and the student's autosaves and unsent work. If online, revoke the device."""
         async with self._lock:
             device = await self._read_device()
             self.uploads.stop_sending()
@@ -142,7 +142,7 @@ class App:
         return (await self._storage.read(f"{await self._owner()}draft/{name}") or b"").decode()
 
     async def save_draft(self, name: str, text: str) -> None:
-        """Save text on the device, even offline. Empty text deletes the draft. Raises `FileWriteError`."""
+        """Save text on the device, even offline. Empty text deletes it. Raises `FileWriteError`."""
         await self._storage.write(
             {f"{await self._owner()}draft/{name}": text.encode(errors="replace") or None}
         )

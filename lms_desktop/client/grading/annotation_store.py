@@ -130,16 +130,16 @@ class AnnotationStore:
 
     async def save_draft(self) -> None:
         """Have what the ledger lacks written to the local disk shortly. Raises `FileWriteError`."""
-        drafts = self._session.local_autosaves
+        autosaves = self._session.local_autosaves
         await self._restore_input()
-        draft = _SavedAnnotations(tuple(self._edits.values()), tuple(self._queued))
-        drafts.save_soon(self._draft_name, draft if draft.edits or draft.queued else None)
+        saved = _SavedAnnotations(tuple(self._edits.values()), tuple(self._queued))
+        autosaves.save_soon(self._draft_name, saved if saved.edits or saved.queued else None)
 
     async def send(self) -> None:
         """Send all edits, including any that a crash left on this computer.
 
         Raises:
-            ClientError: A student's edits could not be sent. They stay in the draft; the others are sent.
+            ClientError: A student's edits could not be sent. They stay autosaved; the others are sent.
         """
         await self._restore_input()
         errors = []
@@ -186,10 +186,10 @@ class AnnotationStore:
         if self._course:
             return
         course = (await get_assignment(self._session, self._assignment)).course
-        draft = await self._session.local_autosaves.load(self._draft_name, _SavedAnnotations)
-        if draft is not None and not self._course:
-            self._edits = {edit.annotation.id: edit for edit in draft.edits} | self._edits
-            self._queued = list(draft.queued)
+        saved = await self._session.local_autosaves.load(self._draft_name, _SavedAnnotations)
+        if saved is not None and not self._course:
+            self._edits = {edit.annotation.id: edit for edit in saved.edits} | self._edits
+            self._queued = list(saved.queued)
         self._course = course
 
     async def _send_edits(self, student: int) -> None:
@@ -235,7 +235,7 @@ _stores: WeakValueDictionary[tuple[Session, int], AnnotationStore] = WeakValueDi
 
 
 def annotation_store(session: Session, assignment: int) -> AnnotationStore:
-    """Return an assignment's store. It is shared with saves still in flight, which use the same draft."""
+    """Return an assignment's store. It is shared with saves still in flight, which use the same autosave."""
     return _stores.setdefault((session, assignment), AnnotationStore(session, assignment))
 
 

@@ -1,4 +1,7 @@
-"""A grade's revisions, and the conflicts between graders that they reveal."""
+"""A grade's revisions, and the conflicts between graders that they reveal.
+
+The reasons for changes to a student's grades and total are in `client/gradebook/history.py`.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,1 +1,1 @@
-"""Home access and school sign-in."""
+"""Home access: its settings, pairing, device grants and the browser's connection to the gateway."""

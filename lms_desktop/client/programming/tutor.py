@@ -34,8 +34,8 @@ async def draft_question(
         message = f"{message}\nAssertionError: {result.title[:200]}".strip()
     failure = "\n\n".join(["", *parts, message])
     question, attachment = question_draft_names(course, assignment)
-    draft = await session.local_autosaves.load(attachment, SavedText)
-    own_work = draft.text if draft and find_traceback(draft.text) is None else ""
+    saved = await session.local_autosaves.load(attachment, SavedText)
+    own_work = saved.text if saved and find_traceback(saved.text) is None else ""
     work = f"{own_work}\n\n{decode_text(source) or ''}"
     attached = work[: max(len(own_work), MAX_ATTACHED_TEXT_LENGTH - len(failure))] + failure
     await session.local_autosaves.save(attachment, SavedText(attached[:MAX_ATTACHED_TEXT_LENGTH].strip()))

@@ -2,7 +2,7 @@
 
 Each computer that works on an attempt saves to a slot of its own, so none can overwrite another's answers. A
 version vector tells a save that was continued elsewhere from a fork. Presence has one slot per attempt, so a
-computer learns that it was taken over when its heartbeat is refused.
+computer learns that it was taken over when its heartbeat is refused. `attempt` does the taking over.
 """
 
 import asyncio

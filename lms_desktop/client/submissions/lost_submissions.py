@@ -65,7 +65,7 @@ class SavedReceipt(Record, dict=True):
 
     @property
     def storage_key(self) -> str:
-        """The receipt's key in the draft store."""
+        """The receipt's key among the local autosaves."""
         return f"{_RECEIPT_KEY_PREFIX}{self.receipt.epoch}/{self.receipt.index}"
 
     def is_rejected(self, epoch: int) -> bool:
@@ -124,20 +124,20 @@ class LostSubmissionMonitor:
 
     async def _load(self) -> dict[tuple[int, int], SavedReceipt]:
         if self._saved_receipts is None:
-            drafts = await self._session.local_autosaves.load_all(_RECEIPT_KEY_PREFIX, SavedReceipt)
-            self._saved_receipts = {saved.position: saved for saved in drafts.values()}
+            autosaves = await self._session.local_autosaves.load_all(_RECEIPT_KEY_PREFIX, SavedReceipt)
+            self._saved_receipts = {saved.position: saved for saved in autosaves.values()}
         return self._saved_receipts
 
     async def _save(self, new: SavedReceipt) -> None:
         """Store a receipt, evicting the oldest if the limit is exceeded."""
         saved_receipts = await self._load()
-        drafts = self._session.local_autosaves
-        await drafts.save(new.storage_key, new)
+        autosaves = self._session.local_autosaves
+        await autosaves.save(new.storage_key, new)
         saved_receipts[new.position] = new
         if len(saved_receipts) > MAX_SAVED_RECEIPTS:
             oldest = min(saved_receipts.values(), key=lambda saved: saved.receipt.timestamp)
             del saved_receipts[oldest.position]
-            await drafts.delete(oldest.storage_key)
+            await autosaves.delete(oldest.storage_key)
 
     # --- Saving receipts ---
 

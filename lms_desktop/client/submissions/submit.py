@@ -369,10 +369,10 @@ async def list_pending_uploads(session: Session) -> tuple[PendingUpload, ...]:
     An upload is discarded if the student has since submitted from any computer, because resuming it would
     replace the newer work.
     """
-    drafts = await session.local_autosaves.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
-    saved = {item.client_session for item in await session.outbox()} if drafts else set()
+    autosaves = await session.local_autosaves.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
+    saved = {item.client_session for item in await session.outbox()} if autosaves else set()
     uploads = []
-    for name, upload in drafts.items():
+    for name, upload in autosaves.items():
         if upload.client_session in saved or await has_submitted_since(
             session, upload.assignment, upload.queued_ms
         ):
@@ -545,13 +545,13 @@ async def _record_upload(
     queued_ms = await session.now_ms()
     title = (await get_assignment(session, assignment)).content.title
     upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
-    drafts = session.local_autosaves
-    earlier = await drafts.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
+    autosaves = session.local_autosaves
+    earlier = await autosaves.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
     with contextlib.suppress(FileWriteError, InvalidInputError):
-        await drafts.save(_UPLOAD_KEY_PREFIX + client_session.hex(), upload)
+        await autosaves.save(_UPLOAD_KEY_PREFIX + client_session.hex(), upload)
     for name in earlier:
         if earlier[name].assignment == assignment:
-            await drafts.delete(name)
+            await autosaves.delete(name)
     return upload
 
 

@@ -59,7 +59,7 @@ def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
 
 
 async def save_selection(session: Session, assignment: int, selection: SavedSelection) -> None:
-    """Store a selection as an encrypted draft. Files that the app generated for it survive sign-out.
+    """Store a selection as a local autosave. Files that the app generated for it survive sign-out.
 
     Raises:
         FileWriteError: The disk cannot be written.

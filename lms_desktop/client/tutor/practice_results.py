@@ -109,14 +109,14 @@ async def send_results(session: Session) -> None:
         courses: defaultdict[int, dict[str, _UnsentResults]] = defaultdict(dict)
         for name, unsent in (await session.local_autosaves.load_all(_PREFIX, _UnsentResults)).items():
             courses[unsent.course][name] = unsent
-        for course, drafts in courses.items():
-            results = [result for unsent in drafts.values() for result in unsent.results]
+        for course, autosaves in courses.items():
+            results = [result for unsent in autosaves.values() for result in unsent.results]
             try:
                 await _send_batches(session, course, results)
             except CommandRejectedError:
-                await _delete_drafts(session, drafts)  # Each retry would add a rejected entry to the log.
+                await _delete_drafts(session, autosaves)  # Each retry would add a rejected entry to the log.
                 raise
-            await _delete_drafts(session, drafts)
+            await _delete_drafts(session, autosaves)
 
 
 async def _send_batches(session: Session, course: int, results: Sequence[PracticeResult]) -> None:
@@ -171,10 +171,10 @@ async def load_own_history(session: Session, course: int) -> PracticeHistory:
     """
     await session.wait_for_keys()
     # Read in the order in which results move, so that none is missed while it is being sent.
-    drafts = await session.local_autosaves.load_all(_PREFIX, _UnsentResults)
+    autosaves = await session.local_autosaves.load_all(_PREFIX, _UnsentResults)
     queued = await list_queued_edits(session, f"{_PREFIX}{course}/", PracticeResults)
     history = (await load_histories(session, course)).get(session.person.number, PracticeHistory())
-    for unsent in drafts.values():
+    for unsent in autosaves.values():
         if unsent.course == course:
             history.results += unsent.results
     for batch in queued:

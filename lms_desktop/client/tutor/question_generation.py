@@ -1,4 +1,4 @@
-"""Quiz questions that the tutor's language model drafts from a material. Nothing here writes to the bank."""
+"""Quiz questions that the tutor's language model generates from a material. None is saved here."""
 
 import re
 from collections.abc import AsyncIterator
@@ -30,7 +30,7 @@ class GeneratedQuestion:
 async def draft_questions(
     session: Session, *, course: int, material: int
 ) -> AsyncIterator[GeneratedQuestion | None]:
-    """Yield a draft for each of up to `DRAFTS_PER_DOCUMENT` passages, or None where the output is unusable.
+    """Yield a question for each of up to `DRAFTS_PER_DOCUMENT` passages, or None for unusable output.
 
     Raises:
         InvalidInputError: No language model is running, or the material has no text.

@@ -1,1 +1,1 @@
-"""The page on which administrators manage classes."""
+"""The dialogs in which administrators manage classes and staff enrol them."""

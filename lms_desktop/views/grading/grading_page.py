@@ -1,7 +1,7 @@
 """The grading page: student list, submission viewer and grade form.
 
-Drafts are saved locally on every keystroke, and sent when the grader pauses or moves on. Students see nothing
-until grades are released, which is a separate step with a preview.
+The form is autosaved on every keystroke, and sent as a draft when the grader pauses or moves on. Students see
+nothing until grades are released, which is a separate step with a preview.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Access settings, devices and pairing."""
+"""Home access settings, devices and pairing."""

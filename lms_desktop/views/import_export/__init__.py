@@ -1,1 +1,1 @@
-"""Importing and exporting a course, from its home page, its plan or its question bank."""
+"""Importing and exporting a course, from its page, its plan or its question bank."""

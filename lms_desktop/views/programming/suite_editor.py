@@ -139,7 +139,7 @@ class CaseListEditor(QWidget):
         self.set_cases(cases, 0)
 
     def register_files(self, cases: Sequence[CodeTest]) -> None:
-        """Note contents that were loaded and not typed. Beyond a size, drafts hold only their digests."""
+        """Note contents that were loaded and not typed. Beyond a size, autosaves hold only digests."""
         for contents in sorted(map(_contents, cases), key=lambda contents: sum(map(len, contents))):
             encoded = msgspec.json.encode(contents)
             if self._autosaved_bytes + len(encoded) <= _MAX_AUTOSAVED_BYTES:

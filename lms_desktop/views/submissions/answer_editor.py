@@ -37,7 +37,7 @@ class AnswerSync(QWidget):
         field.textChanged.connect(self._on_edit)
 
     def attach(self, submitted: int) -> None:
-        """Show the draft and follow its changes. `submitted` is the number of the latest submission."""
+        """Show the autosave and follow its changes. `submitted` is the number of the latest submission."""
         self._submitted, self.draft.on_change = submitted, self._update
         self._update()
 
@@ -50,7 +50,7 @@ class AnswerSync(QWidget):
     def _update(self) -> None:
         if not isValid(self._field):
             return
-        draft = self.draft
+        autosave = self.draft
         text = self.draft.answer.text
         if text != self._shown:
             self._shown = text
@@ -58,20 +58,20 @@ class AnswerSync(QWidget):
             self._field.setPlainText(text)
             self._field.moveCursor(QTextCursor.MoveOperation.End)
             self._is_updating = False
-        warnings = [draft.warning, draft.error]
+        warnings = [autosave.warning, autosave.error]
         if DIVIDER in text:
             warnings.append(
                 _("Your answer has several versions, one below the other. Delete what you do not need.")
             )
         if (message := "\n".join(filter(None, warnings))) != self.banner.text():
             self.banner.set_message(message, "warning")
-        if draft.is_synced:
+        if autosave.is_synced:
             status = _("Saved. You can continue on any computer.") if text else ""
         else:
-            status = _("Not synced yet. Keep this computer on.") if draft.is_delayed else _("Saving ...")
+            status = _("Not synced yet. Keep this computer on.") if autosave.is_delayed else _("Saving ...")
         notice = _("Course staff can read and collect your work before you submit it.")
         self._status.setText(f"{notice} {status}")
-        if self._reported != (state := (bool(text), draft.answer.submitted, draft.is_delayed)):
+        if self._reported != (state := (bool(text), autosave.answer.submitted, autosave.is_delayed)):
             self._reported = state
             self._refresh_status()
 
@@ -98,7 +98,7 @@ class TypedAnswerEditor(QWidget):
         self.setLayout(vbox(self._sync.banner, self.text, self._sync, footer, gap=8, stretch=1))
 
     def open(self, latest: SubmissionRow | None) -> None:
-        """Show the draft, or start from the `latest` submission if there is none."""
+        """Show the autosave, or start from the `latest` submission if there is none."""
         self._sync.attach(latest.number if latest else 0)
         self._context.run_in_background(self._load(latest))
 
@@ -114,11 +114,11 @@ class TypedAnswerEditor(QWidget):
         self.submit_button.setVisible(not is_closed)
 
     async def _load(self, latest: SubmissionRow | None) -> None:
-        draft = self._sync.draft
-        await draft.load()
-        if latest and not (draft.answer.text or draft.warning):
+        autosave = self._sync.draft
+        await autosave.load()
+        if latest and not (autosave.answer.text or autosave.warning):
             previous = await load_typed_answer(self._context.session, latest)
-            if isValid(self) and not draft.answer.text:
+            if isValid(self) and not autosave.answer.text:
                 self.text.setPlainText(previous)
 
     def _count_words(self) -> None:

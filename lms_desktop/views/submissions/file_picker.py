@@ -81,7 +81,7 @@ class FilePicker(QWidget):
         )
 
     def show_assignment(self, details: AssignmentDetails, *, has_text: bool) -> None:
-        """Show the requirements. `has_text` means that the student has a typed draft."""
+        """Show the requirements. `has_text` means that the student has typed an answer."""
         content = details.row.content
         template = (
             _("Required files (no others allowed): {files}")

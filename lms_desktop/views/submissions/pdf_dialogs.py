@@ -231,6 +231,6 @@ class TextEntryDialog(_CreatePdfDialog):
         )
 
     def done(self, result: int) -> None:
-        """Close, and show in the header that there is a draft."""
+        """Close, and show in the header that there is a typed answer."""
         self.context.refresh_status()
         super().done(result)

@@ -70,7 +70,7 @@ def strong_font(font: QFont) -> QFont:
 def label(
     text: str = "", role: str = "", *, tone: str = "", wrap: bool = False, selectable: bool = False
 ) -> QLabel:
-    """Create a plain-text label. `role` is title, section, strong, muted, small or code."""
+    """Create a plain-text label. `role` is a style of `theme.qss`, such as display, title or muted."""
     widget = QLabel()
     widget.setTextFormat(Qt.TextFormat.PlainText)  # never interpret user input as markup
     widget.setText(text)

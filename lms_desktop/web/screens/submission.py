@@ -68,7 +68,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
     typed = text and disclosure(_("Unsubmitted text"), h("p.verbatim", text))
     if not uploads:
         return h("form.stack", typed, pickers, reuse)
-    draft = f"note/{assignment}"
+    autosave = f"note/{assignment}"
     return h(
         "form.stack",
         typed,
@@ -77,7 +77,11 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
         part("submission.chosen", upload=uploads[0].id, **key),
         part("submission.warnings", upload=uploads[0].id, assignment=assignment),
         text_field(
-            _("Comment for your instructor (optional)"), "note", draft, await app.load_draft(draft), rows=2
+            _("Comment for your instructor (optional)"),
+            "note",
+            autosave,
+            await app.load_draft(autosave),
+            rows=2,
         ),
         h(
             "div.group.pinned",
@@ -199,11 +203,11 @@ async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool)
         edit = call("submission.edit_answer", assignment=assignment, upload=uploads[0].id)
         return _status(uploads[0], edit if uploads[0].names == (ANSWER_FILE_NAME,) else None)
     can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
-    draft = f"answer/{assignment}"
+    autosave = f"answer/{assignment}"
     reuse = call("submission.reuse_answer", assignment=assignment)
     return h(
         "form.stack",
-        text_field(_("Your answer"), "text", draft, await app.load_draft(draft), rows=10),
+        text_field(_("Your answer"), "text", autosave, await app.load_draft(autosave), rows=10),
         can_reuse and button(_("Insert your last answer"), reuse, kind="quiet"),
         h("p.muted", _("Your text is saved on this device. It is not submitted until you press Submit.")),
         h("button.button.primary", icon("send"), _("Submit")),
@@ -240,11 +244,11 @@ async def edit_answer(app: App, *, assignment: str, upload: str) -> Effect:
 
 
 async def _prepend_answer(app: App, assignment: str, text: str) -> Effect:
-    draft = f"answer/{assignment}"
-    typed = await app.load_draft(draft)
+    autosave = f"answer/{assignment}"
+    typed = await app.load_draft(autosave)
     text = typed if text in typed else "\n\n".join(filter(None, (text, typed)))
-    await app.save_draft(draft, text)
-    return Effect(fields={draft: text})
+    await app.save_draft(autosave, text)
+    return Effect(fields={autosave: text})
 
 
 async def leftovers(app: App, *, assignment: str) -> Element:

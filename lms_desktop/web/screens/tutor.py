@@ -169,7 +169,7 @@ async def ask(app: App, *, topic: str, text: str) -> Effect:
 
 
 async def check_work(app: App, *, topic: str) -> Effect:
-    """Send what has been typed, which is saved as a draft, as work to be checked."""
+    """Send what has been typed, which is autosaved, as work to be checked."""
     return await _send(app, topic, await app.load_draft(f"ask/{topic}"), CHECK_WORK)
 
 
@@ -360,18 +360,18 @@ async def resume(app: App, *, conversation: str) -> Effect:
 async def compose(app: App, *, topic: str, text: str) -> Effect:
     """Open the message form with `text`, after anything that is already in it."""
     await app.session()  # Offline, stay on the screen that has the safety message.
-    if text.strip() not in (draft := await app.load_draft(f"message/{topic}")):
-        await app.save_draft(f"message/{topic}", f"{draft}\n\n{text}".strip())
+    if text.strip() not in (autosave := await app.load_draft(f"message/{topic}")):
+        await app.save_draft(f"message/{topic}", f"{autosave}\n\n{text}".strip())
     return Effect(go=link("message", topic))
 
 
 async def show_message(app: App, course: int, assignment: int) -> Element:
     topic = f"{course}/{assignment}"
     title = (await get_course(await app.session(), course)).content.title
-    draft = f"message/{topic}"
+    autosave = f"message/{topic}"
     form = h(
         "form.card",
-        text_field(_("Your message"), "text", draft, await app.load_draft(draft), rows=7),
+        text_field(_("Your message"), "text", autosave, await app.load_draft(autosave), rows=7),
         h(
             "p.muted",
             _("Your instructors and teaching assistants can see this message. Other students cannot."),

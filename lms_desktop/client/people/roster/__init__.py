@@ -1,1 +1,1 @@
-"""Roster import: `files` reads tables, `rows` interprets them, `plan` compares and `importer` applies."""
+"""Roster import: `files` reads, `rows` interprets, `comparison` plans the changes, `importer` applies."""

@@ -1,1 +1,1 @@
-"""Authoring: the question bank, import and export, and the quiz editor."""
+"""Authoring: the question bank, import and export, and parts of the quiz editor."""

@@ -1,4 +1,4 @@
-"""The dialog in which staff review questions that the tutor drafts from a material."""
+"""The dialog in which staff review questions that the tutor generates from a material."""
 
 from itertools import count
 
@@ -25,7 +25,7 @@ from lms_desktop.views.widgets.fields import DropDown
 
 
 class GenerateQuestionsDialog(Dialog):
-    """Lists drafts as they arrive. A draft enters the bank only by being saved in the question editor."""
+    """Lists questions as they arrive. One enters the bank only by being saved in the question editor."""
 
     def __init__(self, parent: QWidget, context: PageContext, bank: ItemBank) -> None:
         super().__init__(
@@ -45,13 +45,13 @@ class GenerateQuestionsDialog(Dialog):
         self._stop = button(_("Stop"), "draft_questions.stop", icon_name="stop", on_click=self.tasks.cancel)
         self._stop.hide()
         self._cards = vbox(gap=8)
-        drafts = ScrollPage(self._cards, None, padding=0)
-        drafts.setMinimumHeight(320)
+        questions = ScrollPage(self._cards, None, padding=0)
+        questions.setMinimumHeight(320)
         hint = _("Drafts are often wrong. Check each one against its passage before you save it to the bank.")
         self.add(
             form_field(_("Material"), self.material, hint),
             hbox(self._progress, self._stop, stretch=0),
-            drafts,
+            questions,
         )
         self.tasks.start(self._load(), busy=self.submit_button, on_error=self.show_error)
 
@@ -77,14 +77,14 @@ class GenerateQuestionsDialog(Dialog):
         self._progress.setText(progress.format(done=0, total=DRAFTS_PER_DOCUMENT))
         self._stop.show()
         try:
-            async for draft in draft_questions(
+            async for question in draft_questions(
                 self._context.session, course=self._bank.course, material=material
             ):
                 tried += 1
                 self._progress.setText(progress.format(done=tried, total=DRAFTS_PER_DOCUMENT))
-                if draft is not None:
+                if question is not None:
                     usable += 1
-                    self.add_draft(draft)
+                    self.add_draft(question)
         finally:
             self._stop.hide()
             self._progress.clear()
@@ -95,7 +95,7 @@ class GenerateQuestionsDialog(Dialog):
             )
 
     def add_draft(self, draft: GeneratedQuestion) -> None:
-        """Show a draft with its citation."""
+        """Show a question with its citation."""
         name = f"draft_questions.{next(self._numbers)}"
         source = draft.source
         card = Card(

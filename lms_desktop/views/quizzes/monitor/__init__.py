@@ -1,1 +1,1 @@
-"""The staff page of a published quiz: live monitor, item analysis and regrading."""
+"""The staff tabs of a published quiz: live monitor, item analysis and regrading."""
