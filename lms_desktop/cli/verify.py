@@ -45,7 +45,7 @@ from lms_desktop.school.people.people import Role, get_person, get_person_keys, 
 from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.arrivals import list_gateway_periods
-from lms_desktop.school.submissions.receipts import (
+from lms_desktop.school.submissions.receipt_verification import (
     ReceiptState,
     ReceiptVerification,
     RecordedEntry,

@@ -16,7 +16,7 @@ from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.discussions.discussions import list_unanswered_threads
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.grading.grade_history import load_grade_conflicts
+from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.session import Role, Session
@@ -32,7 +32,7 @@ from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
 from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.revisions import list_edit_conflicts
-from lms_desktop.school.submissions.receipts import list_pending_claims
+from lms_desktop.school.submissions.receipt_verification import list_pending_claims
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_held_statuses,

@@ -11,7 +11,7 @@ from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.materials import NewMaterial
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.grading.rubrics import save_rubric
-from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
 from lms_desktop.client.import_export.reading import CheckedCourse, read_course
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions import submit
@@ -104,7 +104,7 @@ def exported_course(source: Path, question: str | None, scratch: Path) -> DemoCo
     export = asyncio.run(read_course(source, scratch))
     model = export.model
     _report_skipped(
-        TransferReport(tuple(item.report_row for item in model.items if item.is_skipped), model.notes)
+        ImportExportReport(tuple(item.report_row for item in model.items if item.is_skipped), model.notes)
     )
     visible = [item for item in model.items if not (item.draft_reason or item.is_skipped)]
     pages = sorted((item.text for item in visible if item.kind is Kind.PAGE), key=len, reverse=True)
@@ -113,7 +113,7 @@ def exported_course(source: Path, question: str | None, scratch: Path) -> DemoCo
     return replace(_own_course(model.title, question), export=export)
 
 
-def _report_skipped(problems: TransferReport) -> None:
+def _report_skipped(problems: ImportExportReport) -> None:
     for line in (*problems.notes, *(about(row.cells[0], " ".join(row.notes)) for row in problems.rows)):
         report(line, indent=1)
 

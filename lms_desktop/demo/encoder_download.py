@@ -45,7 +45,8 @@ class EncoderDownload:
         """Wait until the download has succeeded or failed, reporting each new status."""
         reported = ""
         while True:
-            is_running, status = self.is_running, self.status
+            is_running = self.is_running
+            status = self.status
             if status and status != reported:
                 on_status(reported := status)
             if not is_running:

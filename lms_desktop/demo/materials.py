@@ -93,7 +93,8 @@ async def scan_folder(
             scan.skip(path, over_limit)
             count = max_files
             continue
-        count, size = count + 1, size + checked.file.size
+        count = count + 1
+        size = size + checked.file.size
         section = folder_title(" / ".join(path.parent.relative_to(folder).parts))
         scan.sections[section].append(NewMaterial(title_from_file_name(checked.file.name), (checked,)))
         if checked.warning:

@@ -117,7 +117,8 @@ class DemoNode:
 
     def kill(self) -> int | None:
         """Kill the node to simulate a power cut. Returns its PID, or None if it was not running."""
-        pid, process = self.pid, self.process
+        pid = self.pid
+        process = self.process
         if pid is None or process is None:
             return None
         process.kill()
@@ -157,7 +158,8 @@ class DemoNode:
 
     def _reap(self) -> None:
         """Wait for the process to exit and close its stdin."""
-        process, self.process = self.process, None
+        process = self.process
+        self.process = None
         if process is not None:
             process.wait()
             assert process.stdin is not None

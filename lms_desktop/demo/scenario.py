@@ -105,7 +105,8 @@ class DemoScenario:
         await self._screenshot("1-course", self._student, Route("course", self._course), self._content.title)
 
     async def _submit(self) -> None:
-        student, (name, data) = self._student, self._content.submission
+        student = self._student
+        (name, data) = self._content.submission
         path = self._output / name
         path.write_bytes(data)
         checked = await submit.prepare_submission(student, assignment=self._assignment, paths=[path])
@@ -154,7 +155,9 @@ class DemoScenario:
             raise DemoError(_("The receipt could not be verified."))
 
     async def _grade(self) -> None:
-        instructor, student, assignment = self._instructor, self._student, self._assignment
+        instructor = self._instructor
+        student = self._student
+        assignment = self._assignment
         grading_list = await grades.load_grading_list(instructor, assignment=assignment)
         row = next(row for row in grading_list.rows if row.student == student.person.number)
         submission = (

@@ -96,10 +96,14 @@ async def _ask(student: Session, course: int, question: str, *, confirmed: bool)
     updates = tutor.ask(
         student, course=course, conversation=tutor.new_conversation_id(), text=question, confirmed=confirmed
     )
-    result, started, text, printed = None, time.monotonic(), "", 0
+    result = None
+    started = time.monotonic()
+    text = ""
+    printed = 0
     async for result in updates:
         if isinstance(result, tutor.AnswerRestarted):
-            text, printed = "", 0
+            text = ""
+            printed = 0
         elif isinstance(result, tutor.TextDelta):
             text += result.text
             if has_supported_text(text, result.unsupported):  # until then, the quote has to come first

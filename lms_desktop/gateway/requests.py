@@ -37,7 +37,7 @@ from lms_desktop.school.home_access.gateway import (
 )
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.schema import derive_record_id
-from lms_desktop.school.submissions.receipts import get_collector
+from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope

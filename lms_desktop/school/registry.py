@@ -44,7 +44,7 @@ from lms_desktop.school.quizzes import (
 )
 from lms_desktop.school.submissions import (
     attempt_times,  # noqa: F401
-    receipts,  # noqa: F401
+    receipt_verification,  # noqa: F401
     submission_status,  # noqa: F401
     submissions,  # noqa: F401
 )

@@ -4,8 +4,8 @@
     short code   the first 40 bits of BLAKE2b("LMS/v1/short-code\\0" + cluster_id + H(envelope)), in base32
 
 A voter certifies the submission's position in the log without learning what the files are. The student's app
-adds the nonce and the file list, which open the commitment. `school/submissions/receipts.py` verifies
-receipts against the ledger.
+adds the nonce and the file list, which open the commitment. `school/submissions/receipt_verification.py`
+verifies receipts against the ledger.
 """
 
 from collections.abc import Collection, Sequence

@@ -137,11 +137,11 @@ class App:
             self._pairing_error = None
         await self._refresh()
 
-    async def load_draft(self, name: str) -> str:
+    async def load_autosave(self, name: str) -> str:
         """Return the text saved under `name`, or ""."""
         return (await self._storage.read(f"{await self._owner()}draft/{name}") or b"").decode()
 
-    async def save_draft(self, name: str, text: str) -> None:
+    async def save_autosave(self, name: str, text: str) -> None:
         """Save text on the device, even offline. Empty text deletes it. Raises `FileWriteError`."""
         await self._storage.write(
             {f"{await self._owner()}draft/{name}": text.encode(errors="replace") or None}

@@ -157,10 +157,10 @@ def disclosure(summary: str, *content: Content) -> Element:
     return h("details", h("summary", summary), h("div.stack", content))
 
 
-def text_field(label: str, name: str, draft: str, value: str, /, **attrs: object) -> Element:
-    """Build a field that saves itself as `draft`, its element ID. `value` is only the initial text."""
-    attrs = {"input": call("shell.save_draft", name=draft)} | attrs
-    area = h("textarea", id=draft, name=name, value=value, dir="auto", **attrs)
+def text_field(label: str, name: str, autosave: str, value: str, /, **attrs: object) -> Element:
+    """Build a field that saves itself as `autosave`, its element ID. `value` is only the initial text."""
+    attrs = {"input": call("shell.save_autosave", name=autosave)} | attrs
+    area = h("textarea", id=autosave, name=name, value=value, dir="auto", **attrs)
     return h("label.field", h("span", label), area)
 
 

@@ -30,7 +30,7 @@ from lms_desktop.client.errors import (
     NodeRequestError,
     SignInError,
 )
-from lms_desktop.client.files.destinations import FilePlacement
+from lms_desktop.client.files.destinations import FileDestination
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import check_count, check_size
 from lms_desktop.client.session import Session
@@ -369,7 +369,7 @@ class UploadQueue:
         with tempfile.TemporaryDirectory(dir=self._folder) as folder:
             for file in await self.files(upload_id):
                 await asyncio.to_thread(Path(folder, file.name).write_bytes, file.data)
-            placements = {Path(folder, name): FilePlacement(name) for name in upload.names}
+            placements = {Path(folder, name): FileDestination(name) for name in upload.names}
             yield await prepare_submission(
                 session, assignment=upload.assignment, paths=tuple(placements), placements=placements
             )

@@ -108,7 +108,7 @@ from lms_desktop.school.quizzes.quizzes import (
 )
 from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
 from lms_desktop.school.schema import Command
-from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
 from tests.school.sample_records import Diary, Mark, sample_types

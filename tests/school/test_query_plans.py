@@ -13,7 +13,7 @@ from lms_desktop.school.gradebook import gradebook
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
 from lms_desktop.school.quizzes import quizzes
-from lms_desktop.school.submissions import receipts, submission_status, submissions
+from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
 from lms_desktop.school.tutor import tutor
 
 Query = Callable[..., object]
@@ -80,7 +80,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (quizzes.list_running_exams, (1,)),
     (drafts.list_drafts, (1,)),
     (drafts.list_due_drafts, (1,)),
-    (receipts.list_pending_claims, (1,)),
+    (receipt_verification.list_pending_claims, (1,)),
     (revisions.list_edit_conflicts, (1, 0)),
     (audit.list_audit_entries, (audit.AuditFilter(person=1), 9, 9)),
 )

@@ -56,8 +56,8 @@ from lms_desktop.school.people import people
 from lms_desktop.school.people.people import InvitationAccept, PersonAdd, PersonRename, Role
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.schema import Command, R, without_content
-from lms_desktop.school.submissions import receipts
-from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions import receipt_verification
+from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope
@@ -474,7 +474,7 @@ class World:
 
     def make_claim(self, student: int, name: str, assignment: int) -> ReceiptClaim:
         """Build a valid claim for a lost submission."""
-        return receipts.claim_from_receipt(self.make_lost_receipt(student, name, assignment))
+        return receipt_verification.claim_from_receipt(self.make_lost_receipt(student, name, assignment))
 
     # Tutor and discussions.
 

@@ -14,7 +14,7 @@ from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, grades
 from lms_desktop.client.grading.duplicates import DuplicateFile
-from lms_desktop.client.grading.grade_history import GradeConflict
+from lms_desktop.client.grading.grade_revisions import GradeConflict
 from lms_desktop.school.grading.grades import list_assignment_grades
 from lms_desktop.views.grade_changes.release_dialogs import RegradeDialog
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog

@@ -219,13 +219,13 @@ def test_a_revoked_device_keeps_unsent_work_for_its_own_student(classroom: Class
         async with phone.tab() as app:
             assert app.status.state == "unpaired"
             assert len(await app.uploads.list()) == 1
-            await app.save_draft("answer", "Mine")
+            await app.save_autosave("answer", "Mine")
             await app.pair(await phone.link(1))
-            assert (await app.uploads.list(), await app.load_draft("answer")) == ([], "")
+            assert (await app.uploads.list(), await app.load_autosave("answer")) == ([], "")
             await app.forget()
             assert not await load_devices(classroom.students[1], classroom.students[1].person.number)
             await app.pair(await phone.link())
-            assert await app.load_draft("answer") == "Mine"
+            assert await app.load_autosave("answer") == "Mine"
             assert await phone.submitted() == [[ESSAY]]
 
     with_phone(classroom, scenario)

@@ -26,7 +26,7 @@ from lms_desktop.client.submissions import my_submissions, receipts, submit
 from lms_desktop.protocol.local import GetReceipt
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import MINUTE
-from lms_desktop.school.submissions.receipts import get_collector
+from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
 from tests.support.polling import eventually

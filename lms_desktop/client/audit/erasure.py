@@ -15,7 +15,7 @@ from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
 from lms_desktop.school.people.people import PersonRename
-from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.school.tutor.tutor import TutorExchange
 

@@ -16,7 +16,7 @@ _COPY_MARK = re.compile(r"(\s*\(\d+\)|[ _-]+(copy|copie|final|new|fixed|v\d+)( \
 
 
 @dataclass(frozen=True, slots=True)
-class FilePlacement:
+class FileDestination:
     """One possible place for a chosen file or folder.
 
     Attributes:
@@ -35,7 +35,7 @@ class Ambiguity:
     """A chosen path with several possible places. The last option adds it under its own name."""
 
     path: Path
-    options: tuple[FilePlacement, ...]
+    options: tuple[FileDestination, ...]
 
 
 class ExistingFiles:
@@ -62,18 +62,18 @@ class ExistingFiles:
             for suffix in _suffixes(name):
                 self._by_suffix[fold_name(suffix)].append(name)
 
-    def place(self, chosen: Scan) -> tuple[FilePlacement, ...]:
+    def place(self, chosen: Scan) -> tuple[FileDestination, ...]:
         """Return the possible places: exactly one unless the student must be asked."""
         (path,) = portable_paths([chosen.root.absolute().as_posix()])
         if chosen.is_folder:
             return self._place_folder(path, portable_paths([name for name, _path in chosen.files]))
         return self._place_file(path)
 
-    def _place_file(self, path: str) -> tuple[FilePlacement, ...]:
+    def _place_file(self, path: str) -> tuple[FileDestination, ...]:
         own = PurePosixPath(path)
         name = self._within_known_folder(path)
         if name is not None and fold_name(name) in self._files:
-            return (FilePlacement(name),)
+            return (FileDestination(name),)
         if name is not None and fold_name(own.name) in self._files:  # the folder's name may be a coincidence
             return _options([self._files[fold_name(own.name)]], name)
         if name is None:
@@ -83,13 +83,13 @@ class ExistingFiles:
             matches = next(filter(None, (self._by_suffix.get(fold_name(s)) for s in _suffixes(path))), [])
             matches = [match for match in matches if fold_name(match).endswith(fold_name(name))]
             if len(matches) == 1 and matches[0] in self._submitted and not _are_numbered(path, matches[0]):
-                return (FilePlacement(matches[0]),)
+                return (FileDestination(matches[0]),)
             if matches:
                 return _options(matches, name)
         original = fold_name(_without_copy_mark(own.stem) + own.suffix)
         return _options(self._by_suffix.get(original, []) if original != fold_name(own.name) else [], name)
 
-    def _place_folder(self, path: str, files: Sequence[str]) -> tuple[FilePlacement, ...]:
+    def _place_folder(self, path: str, files: Sequence[str]) -> tuple[FileDestination, ...]:
         own = PurePosixPath(path).name
         enclosing: dict[str, list[str]] = defaultdict(list)
         similar: Counter[str] = Counter()
@@ -101,16 +101,16 @@ class ExistingFiles:
                 similar["/".join(match.split("/")[: -file.count("/")])] += 1
         old_root = max(enclosing, key=lambda root: (len(enclosing[root]), -len(root)), default="")
         enclosed = enclosing[old_root]
-        outer = [FilePlacement(own, summarize_names(enclosed), old_root)] if old_root else []
+        outer = [FileDestination(own, summarize_names(enclosed), old_root)] if old_root else []
         if outer and len(enclosed) == len(self._files):
             return tuple(outer)
         name = self._within_known_folder(path)
         if name is not None:
-            return (*(outer if len(enclosed) > similar[name] else ()), FilePlacement(name))
+            return (*(outer if len(enclosed) > similar[name] else ()), FileDestination(name))
         folders = [folder for folder, _count in similar.most_common() if folder]
         same = [f for f in folders if _without_copy_mark(PurePosixPath(f).name) == _without_copy_mark(own)]
         if len(same) == 1 and self._submitted:
-            return (FilePlacement(same[0]),)
+            return (FileDestination(same[0]),)
         return (*outer, *_options(folders, own))
 
     def _within_known_folder(self, path: str) -> str | None:
@@ -129,9 +129,9 @@ class ExistingFiles:
         return best
 
 
-def _options(matches: Sequence[str], own: str) -> tuple[FilePlacement, ...]:
-    others = [FilePlacement(match, match) for match in matches if fold_name(match) != fold_name(own)]
-    return (*others, FilePlacement(own, own if len(others) < len(matches) else ""))
+def _options(matches: Sequence[str], own: str) -> tuple[FileDestination, ...]:
+    others = [FileDestination(match, match) for match in matches if fold_name(match) != fold_name(own)]
+    return (*others, FileDestination(own, own if len(others) < len(matches) else ""))
 
 
 def _suffixes(path: str) -> list[str]:

@@ -79,7 +79,7 @@ class AnnotationStore:
         return submission in self._released
 
     def edit(self, edit: AnnotationEdit) -> None:
-        """Apply an edit in memory. Follow it with `save_draft` and eventually `send`."""
+        """Apply an edit in memory. Follow it with `autosave` and eventually `send`."""
         key = edit.annotation.id
         if key in self._edits:
             seen = self._edits[key].replaces
@@ -128,7 +128,7 @@ class AnnotationStore:
         with suppress(CommandRejectedError):  # retried when the page is next opened
             await release_records(self._session, missed, wait_s=0)
 
-    async def save_draft(self) -> None:
+    async def autosave(self) -> None:
         """Have what the ledger lacks written to the local disk shortly. Raises `FileWriteError`."""
         autosaves = self._session.local_autosaves
         await self._restore_input()
@@ -149,7 +149,7 @@ class AnnotationStore:
                     await self._send_edits(student)
                 except ClientError as error:
                     errors.append(error)
-                await self.save_draft()
+                await self.autosave()
                 await self._session.local_autosaves.flush()
         if errors:
             raise errors[0]

@@ -50,7 +50,7 @@ from lms_desktop.client.grading.grade_autosaves import (
     load_grade_form_if_newer,
     save_grade_form,
 )
-from lms_desktop.client.grading.grade_history import (
+from lms_desktop.client.grading.grade_revisions import (
     GradeConflict,
     decrypt_grades,
     grade_or_blank,

@@ -4,7 +4,7 @@ from lms_desktop.client.courses.extensions import set_resubmission
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.grade_history import find_grade_conflict
+from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.proctoring import grant_attempt
 from lms_desktop.client.session import Session

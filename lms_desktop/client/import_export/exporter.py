@@ -18,7 +18,7 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, Nod
 from lms_desktop.client.files.blobs import Progress, StoredFiles
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths
 from lms_desktop.client.grading.rubric_scores import load_rubric
-from lms_desktop.client.import_export.importer import TransferReport
+from lms_desktop.client.import_export.importer import ImportExportReport
 from lms_desktop.client.import_export.plan_ids import load_stable_ids
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.session import Session
@@ -49,7 +49,7 @@ from lms_desktop.text.markdown import IMAGE_URL
 
 async def export_course(
     session: Session, *, course: int, path: Path, on_progress: Progress = lambda done, total: None
-) -> TransferReport:
+) -> ImportExportReport:
     """Write a cartridge and report what it lacks. A cancelled or failed export leaves `path` as it was.
 
     Raises:
@@ -110,7 +110,7 @@ class _Exporter:
     async def on_disk(self, operation: Callable[..., object], *arguments: object) -> None:
         await asyncio.wrap_future(self._disk.submit(operation, *arguments))
 
-    async def run(self, on_progress: Progress) -> TransferReport:
+    async def run(self, on_progress: Progress) -> ImportExportReport:
         await self._load()
         items = []
         for done, entry in enumerate(self._plan.items):
@@ -139,7 +139,7 @@ class _Exporter:
         for name, content in await asyncio.to_thread(list, writer.documents()):
             await self.on_disk(self._archive.writestr, name, content)
         skipped = (item.report_row for item in items if item.is_skipped)
-        return TransferReport((*skipped, *writer.report), tuple(self._notes))
+        return ImportExportReport((*skipped, *writer.report), tuple(self._notes))
 
     async def _load(self) -> None:
         session = self._session

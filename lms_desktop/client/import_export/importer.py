@@ -76,7 +76,7 @@ class ImportOptions:
 
 
 @dataclass(frozen=True, slots=True)
-class TransferReport:
+class ImportExportReport:
     """The rows of items and questions, with (title, kind) cells, and notes on the course as a whole."""
 
     rows: tuple[ImportRow, ...]
@@ -96,7 +96,7 @@ class CourseImport:
         self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
         self._image_urls: dict[str, str] = {}
 
-    async def preview(self) -> TransferReport:
+    async def preview(self) -> ImportExportReport:
         """Return what `run` would do, without writing anything."""
         await self._find_existing()
         rows = [(item.report_row, item.plan_id in self._present) for item in self._model.items]
@@ -113,7 +113,7 @@ class CourseImport:
             notes += (_("The settings for late days are left out until every computer has been updated."),)
         elif self._source_settings(default) not in (default, _settings(await self._merged_scheme())):
             notes += (_("This course keeps its own grading scheme. Check the categories in the gradebook."),)
-        return TransferReport(
+        return ImportExportReport(
             tuple(ImportRow(row.cells, ImportStatus.UNCHANGED) if exists else row for row, exists in rows),
             notes,
         )
@@ -138,7 +138,7 @@ class CourseImport:
 
     async def run(
         self, options: ImportOptions, on_progress: Progress = lambda done, total: None
-    ) -> TransferReport:
+    ) -> ImportExportReport:
         """Import what the course lacks. It can be cancelled at any point.
 
         Returns:
@@ -172,7 +172,7 @@ class CourseImport:
                 if item.notes:
                     rows.append(item.report_row)
         await self._add_grading()
-        return TransferReport(tuple(rows), tuple(notes))
+        return ImportExportReport(tuple(rows), tuple(notes))
 
     async def _records(self, kind: type[RecordContent]) -> list[RecordRow]:
         return await self._session.query(list_records, kind.TYPE, self._session.person.number, self._course)

@@ -3,7 +3,7 @@
 from lms_desktop.assessment.code_tests import CaseKind
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.session import Session
-from lms_desktop.client.tutor.tutor import question_draft_names
+from lms_desktop.client.tutor.tutor import question_autosave_names
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.autograder import CaseResult, CaseStatus
@@ -11,7 +11,7 @@ from lms_desktop.text.tracebacks import find_traceback
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH
 
 
-async def draft_question(
+async def prepare_question(
     session: Session, result: CaseResult, source: bytes, *, course: int, assignment: int
 ) -> None:
     """Attach a failure and the program to the student's unsent question. Nothing is sent.
@@ -33,7 +33,7 @@ async def draft_question(
     elif result.status is CaseStatus.FAILED and find_traceback(message) is None:
         message = f"{message}\nAssertionError: {result.title[:200]}".strip()
     failure = "\n\n".join(["", *parts, message])
-    question, attachment = question_draft_names(course, assignment)
+    question, attachment = question_autosave_names(course, assignment)
     saved = await session.local_autosaves.load(attachment, SavedText)
     own_work = saved.text if saved and find_traceback(saved.text) is None else ""
     work = f"{own_work}\n\n{decode_text(source) or ''}"

@@ -15,8 +15,8 @@ from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import format_time_with_zone
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submissions import receipts as school_receipts
-from lms_desktop.school.submissions.receipts import (
+from lms_desktop.school.submissions import receipt_verification
+from lms_desktop.school.submissions.receipt_verification import (
     ClaimRow,
     ReceiptClaim,
     claim_from_receipt,
@@ -48,7 +48,7 @@ async def list_own_claims(session: Session, *, assignment: int) -> list[ClaimRow
 
 async def list_claims(session: Session, *, assignment: int) -> list[ClaimRow]:
     """Return all students' lost submission claims for an assignment."""
-    return await session.query(school_receipts.list_claims, assignment)
+    return await session.query(receipt_verification.list_claims, assignment)
 
 
 async def claim_from_file(session: Session, *, assignment: int, path: Path) -> WriteResult:

@@ -11,7 +11,7 @@ from msgspec import Meta
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.client.files.destinations import Ambiguity, ExistingFiles, FilePlacement
+from lms_desktop.client.files.destinations import Ambiguity, ExistingFiles, FileDestination
 from lms_desktop.client.files.file_names import fold_name, portable_paths
 from lms_desktop.client.files.folder_scan import Excluded, ExclusionPolicy, Scan, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
@@ -53,7 +53,7 @@ def select_files(
     selected: Sequence[CheckedFile],
     submitted: Sequence[str],
     required: Sequence[RequiredFile],
-    placements: Mapping[Path, FilePlacement],
+    placements: Mapping[Path, FileDestination],
     include: Sequence[Excluded],
     folders: Sequence[ChosenFolder] = (),
 ) -> Selection:
@@ -64,7 +64,7 @@ def select_files(
     """
     check_count(len(paths) or len(selected) or len(include), MAX_SUBMISSION_FILES)
     known = [entry.file.name for entry in selected] or submitted
-    targets = {**placements, **{entry.path: FilePlacement(entry.name.rstrip("/")) for entry in include}}
+    targets = {**placements, **{entry.path: FileDestination(entry.name.rstrip("/")) for entry in include}}
     selector = _Selector(required, known, targets, folders)
     selector.add_paths(paths, submitted)
     if not paths and not include:
@@ -85,7 +85,7 @@ class _Selector:
         self,
         required: Sequence[RequiredFile],
         known: Sequence[str],
-        targets: dict[Path, FilePlacement],
+        targets: dict[Path, FileDestination],
         folders: Sequence[ChosenFolder],
     ) -> None:
         self._required = required
@@ -119,7 +119,7 @@ class _Selector:
             root = Path(os.fsdecode(folder.path))
             if not root.is_dir() or not any(entry.path.is_relative_to(root) for entry in selected):
                 continue
-            self._targets[root] = FilePlacement(os.fsdecode(folder.name))
+            self._targets[root] = FileDestination(os.fsdecode(folder.name))
             (current,) = scan([root], exclusion_policy(self._required, self._known))
             listed = {entry.path for entry in selected}
             listed.update(path for scanned in self._scans for _name, path in scanned.files)
@@ -165,7 +165,7 @@ class _Selector:
 
 
 class _FoundFile(NamedTuple):
-    """A file with its path in the submission, which may not be portable yet. See `FilePlacement`."""
+    """A file with its path in the submission, which may not be portable yet. See `FileDestination`."""
 
     name: str
     path: Path
@@ -181,7 +181,7 @@ def _as_candidates(files: Sequence[_FoundFile]) -> list[CandidateFile]:
     return candidates
 
 
-def _scan_names(scanned: Scan, target: FilePlacement, names: Sequence[str]) -> list[str]:
+def _scan_names(scanned: Scan, target: FileDestination, names: Sequence[str]) -> list[str]:
     """Translate paths in the submission to the names that a scan of this folder gives them."""
     paths = (target.old_root + name for name in names)
     return [

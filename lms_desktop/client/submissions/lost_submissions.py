@@ -26,7 +26,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submissions.receipts import last_surviving_index, list_student_claims
+from lms_desktop.school.submissions.receipt_verification import last_surviving_index, list_student_claims
 from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.trust.receipts import FileReceipt, Receipt
 from lms_desktop.wire import Record

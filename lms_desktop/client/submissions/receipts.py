@@ -17,7 +17,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.machines.machines import list_machines
-from lms_desktop.school.submissions.receipts import get_collector
+from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.receipts import (

@@ -29,7 +29,7 @@ from lms_desktop.client.errors import (
     NodeRequestError,
 )
 from lms_desktop.client.files.blobs import FileEntry, Progress, upload_files
-from lms_desktop.client.files.destinations import Ambiguity, FilePlacement
+from lms_desktop.client.files.destinations import Ambiguity, FileDestination
 from lms_desktop.client.files.download import copy_for_upload
 from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.files.folder_scan import Excluded
@@ -183,7 +183,7 @@ async def prepare_submission(
     assignment: int,
     paths: Sequence[Path],
     selected: Sequence[CheckedFile] = (),
-    placements: Mapping[Path, FilePlacement] | None = None,
+    placements: Mapping[Path, FileDestination] | None = None,
     include: Sequence[Excluded] = (),
     folders: Sequence[ChosenFolder] = (),
 ) -> PreparedSubmission:

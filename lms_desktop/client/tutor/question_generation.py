@@ -27,7 +27,7 @@ class GeneratedQuestion:
     source: Source
 
 
-async def draft_questions(
+async def generate_questions(
     session: Session, *, course: int, material: int
 ) -> AsyncIterator[GeneratedQuestion | None]:
     """Yield a question for each of up to `DRAFTS_PER_DOCUMENT` passages, or None for unusable output.

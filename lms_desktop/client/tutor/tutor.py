@@ -549,7 +549,7 @@ def ask(
     return request
 
 
-def question_draft_names(course: int, assignment: int | None) -> tuple[str, str]:
+def question_autosave_names(course: int, assignment: int | None) -> tuple[str, str]:
     """Return the names of the local autosaves of an unsent question and of its attachment."""
     name = f"ask/{course}/{assignment or 0}"
     return name, f"{name}/attachment"

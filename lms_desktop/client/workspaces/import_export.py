@@ -10,7 +10,7 @@ from typing import Final
 
 from lms_desktop.client.courses.file_requirements import matches_requirements
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, file_read_error
-from lms_desktop.client.files.destinations import FilePlacement
+from lms_desktop.client.files.destinations import FileDestination
 from lms_desktop.client.files.download import create_unique_folder, file_write_error
 from lms_desktop.client.files.file_names import portable_name, portable_paths
 from lms_desktop.client.files.printouts import write_file
@@ -70,7 +70,7 @@ async def prepare_workspace_submission(workspace: Workspace) -> PreparedSubmissi
         raise InvalidInputError(
             _("Your workspace has nothing to submit."), hint=_("Save your work in its folder first.")
         )
-    placements = {workspace.folder.path / name: FilePlacement(name) for name in sorted(names)}
+    placements = {workspace.folder.path / name: FileDestination(name) for name in sorted(names)}
     prepared = await prepare_submission(
         workspace.session, assignment=workspace.row.assignment, paths=list(placements), placements=placements
     )

@@ -12,7 +12,12 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave, load_local_answers
 from lms_desktop.client.workspaces.presence import PresenceReporter
-from lms_desktop.client.workspaces.workspace import DRAFT_PREFIX, LocalWorkspace, Workspace, locate_workspace
+from lms_desktop.client.workspaces.workspace import (
+    AUTOSAVE_PREFIX,
+    LocalWorkspace,
+    Workspace,
+    locate_workspace,
+)
 
 POLL_INTERVAL_S: Final = 10.0
 FLUSH_TIMEOUT_S: Final = 15.0
@@ -78,8 +83,8 @@ class WorkspaceManager:
         """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""
         session = self._session
         folders = {file.saved_into for file in files}
-        for name in await session.local_autosaves.names(DRAFT_PREFIX):
-            assignment = int(name.removeprefix(DRAFT_PREFIX))
+        for name in await session.local_autosaves.names(AUTOSAVE_PREFIX):
+            assignment = int(name.removeprefix(AUTOSAVE_PREFIX))
             if await asyncio.to_thread(locate_workspace, session, assignment) in folders:
                 workspace = await self._get(assignment)
                 await workspace.open()
@@ -144,8 +149,8 @@ class WorkspaceManager:
     async def _find_unsynced(self) -> list[int]:
         session = self._session
         assignments = []
-        for name, saved in (await session.local_autosaves.load_all(DRAFT_PREFIX, LocalWorkspace)).items():
-            assignment = int(name.removeprefix(DRAFT_PREFIX))
+        for name, saved in (await session.local_autosaves.load_all(AUTOSAVE_PREFIX, LocalWorkspace)).items():
+            assignment = int(name.removeprefix(AUTOSAVE_PREFIX))
             if assignment not in self._workspaces or not self._workspaces[assignment].is_open:
                 folder = await asyncio.to_thread(locate_workspace, session, assignment)
                 if not saved.is_stored or await asyncio.to_thread(working_copies.has_own_files, folder):

@@ -44,7 +44,7 @@ from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.wire import Record
 
 CHECKPOINT_INTERVAL_S: Final = 600
-DRAFT_PREFIX: Final = "workspace/"
+AUTOSAVE_PREFIX: Final = "workspace/"
 
 
 class LocalWorkspace(Record):
@@ -56,7 +56,7 @@ class LocalWorkspace(Record):
 
 def locate_workspace(session: Session, assignment: int, title: str = "") -> Path:
     """Return a workspace's folder, which may not exist yet. Blocking."""
-    return working_copies.locate(session, f"{DRAFT_PREFIX}{assignment}".encode(), title)
+    return working_copies.locate(session, f"{AUTOSAVE_PREFIX}{assignment}".encode(), title)
 
 
 class Workspace:
@@ -88,7 +88,7 @@ class Workspace:
         self._lock = asyncio.Lock()
         self._replica = secrets.randbits(52) + 1
         self._counter = 0
-        self._draft = f"{DRAFT_PREFIX}{row.assignment}"
+        self._draft = f"{AUTOSAVE_PREFIX}{row.assignment}"
         self._slot = AutosaveSlot(session)
         self._stored: dict[str, bytes] = {}  # the SHA-256 of each file in the last durable state
         self._on_disk: set[str] = set()  # only files seen since sign-in can count as deleted

@@ -17,7 +17,8 @@ from lms_desktop.text.markdown import item_url
 
 async def seed_light_week(instructor: Session, course: int, due: int) -> None:
     """Append a week with a picture, a table, a formula, a video and a quiz."""
-    page, video = resource("courses", "light-in-the-sea.md"), Placement()
+    page = resource("courses", "light-in-the-sea.md")
+    video = Placement()
     picture = await store_image(instructor, course, page.with_suffix(".png").read_bytes())
     text = page.read_text("utf-8").replace("PICTURE", picture).replace("VIDEO", item_url(video.plan_id))
     summary = "Why is the deep sea dark, and why does a **red** fish look black down there?"
@@ -28,7 +29,8 @@ async def seed_light_week(instructor: Session, course: int, due: int) -> None:
         instructor, course=course, content=Material("Colours under water"), files=files, place=video
     )
     await drafts.publish(instructor, course=course, content=Section("Homework", is_subheading=True))
-    bank, rows = ItemBank(instructor, course), await read_question_file(page.with_suffix(".gift"), ())
+    bank = ItemBank(instructor, course)
+    rows = await read_question_file(page.with_suffix(".gift"), ())
     ids, _result = await bank.add([row.item for row in rows if row.item])
     questions = QuizPlan(tuple(map(FixedQuestion, ids)), QuizSettings(attempts=2))
     await publish_quiz_draft(

@@ -201,13 +201,17 @@ class _NodeDiagram(QWidget):
 
     def _paint_disc(self, painter: QPainter, centre: QPointF, state: WatchedNode, *, is_leader: bool) -> None:
         if is_leader:
-            fill, ink = "accent", "on_accent"
+            fill = "accent"
+            ink = "on_accent"
         elif state.role == "off":
-            fill, ink = "danger_soft", "danger"
+            fill = "danger_soft"
+            ink = "danger"
         elif state.is_voter:
-            fill, ink = "accent_soft", "accent"
+            fill = "accent_soft"
+            ink = "accent"
         else:
-            fill, ink = "hover", "muted"
+            fill = "hover"
+            ink = "muted"
         painter.setPen(Qt.PenStyle.NoPen)
         painter.setBrush(QColor(theme.colour(fill)))
         painter.drawEllipse(centre, DISC_RADIUS, DISC_RADIUS)

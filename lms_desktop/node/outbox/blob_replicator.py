@@ -42,7 +42,7 @@ from lms_desktop.school import rules
 from lms_desktop.school.outcomes import Outcome, outcome_text
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
-from lms_desktop.school.submissions.receipts import parse_submission
+from lms_desktop.school.submissions.receipt_verification import parse_submission
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope, envelope_hash
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.receipts import (

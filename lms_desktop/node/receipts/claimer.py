@@ -13,7 +13,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.receipts.store import ReceiptStore
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.school.courses.assignments import get_assignment
-from lms_desktop.school.submissions.receipts import (
+from lms_desktop.school.submissions.receipt_verification import (
     ReceiptClaim,
     claim_from_receipt,
     needs_claim,

@@ -24,7 +24,7 @@ from lms_desktop.school.people.people import list_signing_keys
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait, derive_record_id
 from lms_desktop.school.submissions.arrivals import is_gateway, proof_counts
-from lms_desktop.school.submissions.receipts import (
+from lms_desktop.school.submissions.receipt_verification import (
     ReceiptState,
     RecordedEntry,
     VerificationContext,

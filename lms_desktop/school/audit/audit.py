@@ -39,7 +39,7 @@ from lms_desktop.school.schema import (
     length_range,
     single_line,
 )
-from lms_desktop.school.submissions.receipts import Epoch
+from lms_desktop.school.submissions.receipt_verification import Epoch
 from lms_desktop.wire import Record
 
 

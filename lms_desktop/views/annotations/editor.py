@@ -233,7 +233,7 @@ class AnnotationEditor(QWidget):
 
     def _apply(self, edit: AnnotationEdit) -> None:
         self.store.edit(edit)
-        self._context.run_in_background(self.store.save_draft())
+        self._context.run_in_background(self.store.autosave())
         self._idle_timer.start()
         self._update()
 

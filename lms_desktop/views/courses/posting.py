@@ -282,4 +282,4 @@ class PostDialog(Dialog):
 
 def post_to_courses(context: PageContext, item: PostedItem, targets: Sequence[PostTarget] = ()) -> None:
     """Open a `PostDialog` over the window, so that it outlives the form that saved the original."""
-    context.presence.run_when_present(lambda shell: PostDialog(shell, context, item, targets).open())
+    context.deferred_dialogs.run_when_present(lambda shell: PostDialog(shell, context, item, targets).open())

@@ -254,7 +254,8 @@ class ReplyForm(Card):
         summary = self._summary
         if summary is None:
             return
-        text, pages = self.text.toPlainText().strip(), tuple(self._pages)
+        text = self.text.toPlainText().strip()
+        pages = tuple(self._pages)
         if self._is_staff and self.to_class.isChecked():
             title = " ".join(self.public_question.text().split())
             if not title:

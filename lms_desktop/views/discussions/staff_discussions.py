@@ -123,7 +123,8 @@ class StaffDiscussionsPage(ThreadPage):
             self.list.select(requested.question)
 
     def _filter(self) -> None:
-        state, course = self.state.currentData(), self.course.currentData()
+        state = self.state.currentData()
+        course = self.course.currentData()
         thread = self.thread_view.current  # a thread that was just answered stays listed while selected
         shown = (
             thread.summary.question

@@ -131,7 +131,8 @@ class StudentDiscussionsPage(ThreadPage):
         )
         self.tabs.setTabText(1, _("Class answers ({new} new)").format(new=new) if new else _("Class answers"))
         if self._requested is not None:
-            requested, self._requested = self._requested, None
+            requested = self._requested
+            self._requested = None
             is_class_answer = any(answer.answer == requested for answer in answers)
             self.tabs.setCurrentIndex(int(is_class_answer))
             (self.answers if is_class_answer else self.threads).select(requested)

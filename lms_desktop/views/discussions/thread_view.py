@@ -90,7 +90,8 @@ def create_post_card(
         pills.append(pill(_("Not read yet")) if staff else pill(_("New"), "accent"))
     actions: list[LayoutItem] = []
     if on_unpublish is not None and post.is_class_answer:
-        text, accessible_name = _("Unpu&blish"), _("Unpublish this class answer")
+        text = _("Unpu&blish")
+        accessible_name = _("Unpublish this class answer")
         unpublish = button(
             text,
             f"{name}.unpublish",

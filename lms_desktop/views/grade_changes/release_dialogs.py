@@ -10,12 +10,12 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.grading import grades as api
-from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict, load_grade_history
+from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
-from lms_desktop.views.grade_changes.history import history_card
+from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.grade_changes.preview import ChangesTable, conflict_banner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel

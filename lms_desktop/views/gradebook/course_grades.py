@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QTabWidget
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.book import Gradebook
+from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.editing import mark_text
 from lms_desktop.client.gradebook.explanation import (
     ExplainedItem,
@@ -19,13 +20,12 @@ from lms_desktop.client.gradebook.explanation import (
     explain_total,
     format_total,
 )
-from lms_desktop.client.gradebook.history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report, report_name
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.grade_changes.history import changes_card
+from lms_desktop.views.grade_changes.change_history import changes_card
 from lms_desktop.views.gradebook.dialogs import print_reports
 from lms_desktop.views.gradebook.grade_transfers import OfferGradesDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route

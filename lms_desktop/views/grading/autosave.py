@@ -17,7 +17,7 @@ from PySide6.QtCore import QTimer
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_autosaves import save_grade_form_soon
-from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
+from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.views.grade_changes.release_dialogs import notify_conflict

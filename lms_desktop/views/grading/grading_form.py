@@ -14,7 +14,7 @@ from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading.grade_history import GradeConflict
+from lms_desktop.client.grading.grade_revisions import GradeConflict
 from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread

@@ -20,7 +20,7 @@ from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
-from lms_desktop.client.grading.grade_history import GradeConflict, find_grade_conflict
+from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
 from lms_desktop.client.grading.grades import GradingList, GradingRow
 from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.client.grading.version_choice import VersionChoice

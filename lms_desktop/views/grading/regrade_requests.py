@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QCheckBox, QWidget
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.regrade_requests import (
     RegradeThread,

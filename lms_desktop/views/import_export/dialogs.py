@@ -15,7 +15,7 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.import_export.exporter import export_course
-from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.submissions.temp_files import create_temp_folder
 from lms_desktop.i18n import N_, _, format_integer
@@ -60,7 +60,7 @@ class _CourseFileDialog(Dialog):
         self.bar.setValue(done)
         self.bar.show()
 
-    def show_report(self, status: str, report: TransferReport) -> None:
+    def show_report(self, status: str, report: ImportExportReport) -> None:
         self.bar.hide()
         self.status.setText(status)
         self.notes.set_message("\n".join(report.notes), "warning")

@@ -219,7 +219,8 @@ class BackupPage(Page):
 
     def show_state(self, state: BackupState) -> None:
         """Update the page. The form is overwritten only if the saved settings have changed."""
-        previous, self._state = self._state, state
+        previous = self._state
+        self._state = state
         if previous is None or (previous.folder, previous.hour, previous.keep, previous.elsewhere) != (
             state.folder,
             state.hour,
@@ -336,7 +337,8 @@ class BackupPage(Page):
         self._verify_button.setEnabled(backup is not None and idle)
 
     def _on_save(self) -> None:
-        folder, elsewhere = self.folder.text().strip(), self.elsewhere.isChecked()
+        folder = self.folder.text().strip()
+        elsewhere = self.elsewhere.isChecked()
 
         async def work() -> None:
             await api.configure_backup(

@@ -169,13 +169,15 @@ class ModelsDialog(Dialog):
         return (_("Recommended"), "accent") if model.name == self._inventory.recommended else ("", "")
 
     def _update_controls(self) -> None:
-        model, is_idle = self.table.selected_row(), not self._running
+        model = self.table.selected_row()
+        is_idle = not self._running
         can_change = is_idle and model is not None and model.name != self._inventory.active
         self.submit_button.setEnabled(can_change and not model.problem)
         self._remove.setEnabled(can_change and model.installed and bool(model.name))
         self._look_up.setEnabled(is_idle and bool(self._source.text().strip()))
         self._test.setEnabled(is_idle)
-        details, action = "" if model is None else str(model.problem or model.description), _("&Use model")
+        details = "" if model is None else str(model.problem or model.description)
+        action = _("&Use model")
         if model is not None and not model.installed and not model.problem:
             details += " " + _("It is downloaded from Hugging Face. No school data is sent.")
             action = _("&Download {size} and use").format(size=format_size(model.size))

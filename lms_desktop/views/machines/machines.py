@@ -649,7 +649,8 @@ class TutorHostsPanel(QWidget):
         self.setVisible(bool(tutors))
 
     def _show_models(self) -> None:
-        context, tutor = self._context, self._local
+        context = self._context
+        tutor = self._local
         ModelsDialog(self, context, lambda parent: SampleQuestionDialog(parent, context, tutor).open()).open()
 
     def _ask_sample(self) -> None:

@@ -30,12 +30,14 @@ MAX_REJECTIONS_SHOWN = 3
 
 def show_invitations(context: PageContext, invitations: tuple[PrintableInvitation, ...]) -> None:
     """Show newly created invitations, waiting until the session is unlocked if necessary."""
-    context.presence.run_when_present(lambda shell: InvitationsDialog(shell, context, invitations).open())
+    context.deferred_dialogs.run_when_present(
+        lambda shell: InvitationsDialog(shell, context, invitations).open()
+    )
 
 
 def show_invitation_result(context: PageContext, result: api.InvitationResult) -> None:
     """Show the invitations from a bulk operation, with warnings for rejected or pending ones."""
-    context.presence.run_when_present(lambda _shell: _show_invitation_result(context, result))
+    context.deferred_dialogs.run_when_present(lambda _shell: _show_invitation_result(context, result))
 
 
 def _show_invitation_result(context: PageContext, result: api.InvitationResult) -> None:

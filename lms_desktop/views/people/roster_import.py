@@ -367,7 +367,7 @@ class ImportRosterDialog(Dialog):
             on_progress=self._on_progress,
             should_stop=self._stopped.is_set,
         )
-        context.presence.run_when_present(lambda _shell: _report(context, self.plan, result))
+        context.deferred_dialogs.run_when_present(lambda _shell: _report(context, self.plan, result))
         show_invitation_result(context, result.invited)
 
     def _on_progress(self, done: int, total: int) -> None:

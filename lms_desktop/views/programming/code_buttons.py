@@ -7,7 +7,7 @@ from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.programming.running import check_program, choose_script
 from lms_desktop.client.programming.suites import load_suite
-from lms_desktop.client.programming.tutor import draft_question
+from lms_desktop.client.programming.tutor import prepare_question
 from lms_desktop.i18n import _
 from lms_desktop.sandbox.process import ProgramFiles
 from lms_desktop.views.programming.results import RunTestsDialog
@@ -82,6 +82,6 @@ class CodeButtons(QWidget):
         files = await self._read()
         script = choose_script(files, self._suite.script)
         row = await get_assignment(session, self._assignment)
-        await draft_question(session, result, files[script], course=row.course, assignment=self._assignment)
+        await prepare_question(session, result, files[script], course=row.course, assignment=self._assignment)
         dialog.accept()
         self._page.context.navigate(Route("ask", row.course, row.content.title, self._assignment))

@@ -57,7 +57,8 @@ class TextAutosave(QObject):
         """Switch to the autosave `name`, loading its text if `restore` is set."""
         if name == self._name:
             return
-        self._name, self._is_loaded = name, not restore
+        self._name = name
+        self._is_loaded = not restore
         self._set_text("")
         if restore:
             self._context.run_in_background(self._load(name))
@@ -219,7 +220,9 @@ class FormAutosave(QObject):
 
     def clear(self) -> None:
         """Delete the autosave; the current values count as unchanged. Also works once the form is gone."""
-        self._typed, self._pending, self._bases = {}, {}, {}
+        self._typed = {}
+        self._pending = {}
+        self._bases = {}
         if self._active:
             self._initial = self._texts()
             _show_notice(self.notice, False)
@@ -341,7 +344,9 @@ class FormAutosave(QObject):
             relabel(self._cancel, _("Discard") if changes else _("Cancel"))
 
     def _on_cancel(self) -> None:
-        context, name, form = self._context, self._name, self._form
+        context = self._context
+        name = self._name
+        form = self._form
 
         def undo() -> None:
             context.session.local_autosaves.undo_discard(name)

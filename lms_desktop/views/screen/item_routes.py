@@ -6,7 +6,8 @@ from lms_desktop.views.screen.page import Route
 
 def item_route(plan: Plan, item: PlanItem) -> Route:
     """Return the route that opens an item. One without a page of its own is shown in the plan."""
-    course, title = plan.course.course, plan.course.content.title
+    course = plan.course.course
+    title = plan.course.content.title
     if item.is_coursework and plan.course.teaches:
         return Route("coursework", course, title, item.plan_id)
     if item.record and item.is_coursework:

@@ -69,7 +69,7 @@ class PageContext:
         run_save: Runs a background save that must finish before the user locks the app or signs out.
         tutor_chats: Open tutor conversations by (course, assignment). Cleared on lock.
         practice_rounds: Recent practice rounds, by their route's key and item. Cleared on lock.
-        presence: Defers dialogs while the app is locked.
+        deferred_dialogs: Holds dialogs back while the app is locked.
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
     """
 
@@ -84,7 +84,7 @@ class PageContext:
     run_save: Callable[[Coroutine[Any, Any, bool]], Any]
     tutor_chats: dict[tuple[int, int | None], TutorChat]
     practice_rounds: dict[tuple[int, object], PracticeRound]
-    presence: Presence
+    deferred_dialogs: DeferredDialogs
     rewrapper: Rewrapper
     intervals: Intervals
     workspaces: WorkspaceManager
@@ -222,7 +222,8 @@ class Page(QWidget):
         self._reload_timer.schedule()
 
     def _apply_pending_changes(self) -> None:
-        changes, self._pending_changes = self._pending_changes, ChangeSet()
+        changes = self._pending_changes
+        self._pending_changes = ChangeSet()
         if self._needs_full_load or not changes:
             self.refresh()
         else:
@@ -245,7 +246,8 @@ class Page(QWidget):
             self._show_placeholder(EmptyState("alert", message.text, message.hint, retry))
             return
         self._loading_timer.stop()
-        self._loaded, self._needs_full_load = True, False
+        self._loaded = True
+        self._needs_full_load = False
         if self._content is not None:
             self._stack.setCurrentWidget(self._content)
             QTimer.singleShot(0, self, lambda: restore_focus(self.window()))  # its target may only exist now
@@ -275,7 +277,7 @@ def _loading_indicator() -> QWidget:
     )
 
 
-class Presence:
+class DeferredDialogs:
     """Defers UI that the user must see while the app is locked. Signing out discards the queue."""
 
     def __init__(self, shell: QWidget) -> None:
@@ -297,6 +299,7 @@ class Presence:
     def mark_present(self) -> None:
         """Stop deferring and run the queued callbacks."""
         self._is_away = False
-        deferred, self._deferred = self._deferred, []
+        deferred = self._deferred
+        self._deferred = []
         for callback in deferred:
             callback(self._shell)

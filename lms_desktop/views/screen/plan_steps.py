@@ -28,11 +28,13 @@ class PlanSteps(QWidget):
     async def load(self, course: int, record: int) -> None:
         """Show the links for a published material or assignment."""
         session = self._context.session
-        row, state = await get_course(session, course), self._context.plan_views.get(course)
+        row = await get_course(session, course)
+        state = self._context.plan_views.get(course)
         is_student_view = state is not None and state.is_student_view
         plan = await load_published_plan(session, row.as_visitor() if is_student_view else row)
         item = next((item for item in plan.items if item.record == record), None)
-        section, title = plan.find(item.section) if item else None, plan.course.content.title
+        section = plan.find(item.section) if item else None
+        title = plan.course.content.title
         previous, following = plan.neighbours(record)
         links = [
             (_("Previous"), previous.title, item_route(plan, previous)) if previous else None,

@@ -37,9 +37,12 @@ def rescale(window: QWidget, percent: int) -> bool:
         set_factor = ctypes.PyDLL(_LIBRARY)[_SET_GLOBAL_FACTOR]
     except (OSError, AttributeError):
         return False
-    geometry, before = window.normalGeometry(), window.screen().devicePixelRatio()
-    origin, focused = window.screen().geometry().topLeft(), window.focusWidget()
-    state, was_visible = window.windowState(), window.isVisible()
+    geometry = window.normalGeometry()
+    before = window.screen().devicePixelRatio()
+    origin = window.screen().geometry().topLeft()
+    focused = window.focusWidget()
+    state = window.windowState()
+    was_visible = window.isVisible()
     window.hide()
     window.destroy()  # only the native window, which caches its scale
     window.setWindowState(Qt.WindowState.WindowNoState)

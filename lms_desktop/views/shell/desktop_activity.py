@@ -44,5 +44,6 @@ def _connect_x11() -> Callable[[], float | None]:
     display = ctypes.c_void_p(x11.XOpenDisplay(None))
     if not display:
         return lambda: None
-    root, info = ctypes.c_ulong(x11.XDefaultRootWindow(display)), _ScreenSaverInfo()
+    root = ctypes.c_ulong(x11.XDefaultRootWindow(display))
+    info = _ScreenSaverInfo()
     return lambda: info.idle / 1000 if xss.XScreenSaverQueryInfo(display, root, ctypes.byref(info)) else None

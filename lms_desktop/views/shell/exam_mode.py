@@ -15,7 +15,9 @@ class ExamMode:
     """Follows the ledger. `on_change` is called when an exam begins or is over."""
 
     def __init__(self, shell: QWidget, context: PageContext, on_change: Callable[[], None]) -> None:
-        self._shell, self._context, self._on_change = shell, context, on_change
+        self._shell = shell
+        self._context = context
+        self._on_change = on_change
         self._window_state: Qt.WindowState | None = None
         self.route: Route | None = None
         """The only page that may be shown, or None outside an exam."""

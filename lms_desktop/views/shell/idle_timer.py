@@ -67,8 +67,10 @@ class Countdown(QObject):
 
     def check_expired(self) -> bool:
         """Emit `expired` and return True if the running countdown has just run out."""
-        now, limit = self._clocks(), self._minutes() * 60
-        slept, self._checked_at = _elapsed(self._checked_at, now) > SUSPEND_THRESHOLD_S, now
+        now = self._clocks()
+        limit = self._minutes() * 60
+        slept = _elapsed(self._checked_at, now) > SUSPEND_THRESHOLD_S
+        self._checked_at = now
         if not self.is_running or _elapsed(self._started_at, now) < limit:
             return False
         if not slept and 0 <= (idle := self._idle_seconds()) < limit:

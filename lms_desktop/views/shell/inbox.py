@@ -162,7 +162,8 @@ class InboxDialog(Dialog):
         self.tabs = named(QTabWidget(), "inbox.tabs", _("Inbox tabs"))
         self.tabs.tabBar().setObjectName("inbox.tab_bar")
         self.tabs.tabBar().setAccessibleName(_("Inbox tabs"))
-        items_tab, messages_tab = QWidget(), QWidget()
+        items_tab = QWidget()
+        messages_tab = QWidget()
         items_tab.setLayout(vbox(self.items, self._empty, None, margins=(0, 10, 0, 0)))
         messages_tab.setLayout(vbox(*_build_message_history(messages, zone), None, margins=(0, 10, 0, 0)))
         self.tabs.addTab(items_tab, "")
@@ -258,7 +259,8 @@ class DesktopNotifier(QObject):
 
     def update_items(self, items: tuple[InboxItem, ...]) -> None:
         """Notify the user of items added since the last call, if the window is in the background."""
-        known, self._known = self._known, {item.key for item in items}
+        known = self._known
+        self._known = {item.key for item in items}
         if known is None:
             return
         new = [item for item in items if item.key not in known]
@@ -274,7 +276,8 @@ class DesktopNotifier(QObject):
             self._tray.messageClicked.connect(self.opened)
             self._tray.activated.connect(lambda _reason: self.opened.emit())
             self._tray.show()
-        first, count = new[0], len(new)
+        first = new[0]
+        count = len(new)
         title = (
             first.title if count == 1 else ngettext("{n} new item", "{n} new items", count).format(n=count)
         )

@@ -147,7 +147,8 @@ class OffscreenWindow:
         self._window.deleteLater()
 
     async def _wait_until_rendered(self) -> None:
-        window, shell = self._window, self._window.shell
+        window = self._window
+        shell = self._window.shell
         async with asyncio.timeout(self._timeout_s):
             while True:
                 await asyncio.sleep(POLL_INTERVAL_S)

@@ -179,7 +179,8 @@ class SettingsPage(Page):
         )
 
     def _build_access_cards(self) -> list[Card]:
-        context, person = self.context, self.session.person
+        context = self.context
+        person = self.session.person
         if person.role is Role.ADMINISTRATOR:
             text = _("Let students work from home, or sign in with their school account.")
             edit = button(

@@ -29,7 +29,7 @@ from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusC
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.screen.page import Page, PageContext, Presence, Route, import_page
+from lms_desktop.views.screen.page import DeferredDialogs, Page, PageContext, Route, import_page
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
@@ -118,7 +118,7 @@ class Shell(QWidget):
             run_save=self.pending_saves.start,
             tutor_chats={},
             practice_rounds={},
-            presence=Presence(self),
+            deferred_dialogs=DeferredDialogs(self),
             rewrapper=Rewrapper(session),
             intervals=intervals,
             workspaces=WorkspaceManager(session, self.refresh_edited_files),
@@ -285,7 +285,8 @@ class Shell(QWidget):
                 tabs.setCurrentIndex(tab)
 
     def _on_exam_changed(self) -> None:
-        route, self._history = self._exam.route, []
+        route = self._exam.route
+        self._history = []
         if route is not None and not self._exam.allows(self._route):
             self._route = route
             if self.page is not None:
@@ -323,7 +324,8 @@ class Shell(QWidget):
         page_class = import_page(*PAGES[route.name])
         if self.is_projecting and not getattr(page_class, "can_project", False):
             page_class = ProjectorCover
-        old, self.page = self.page, page_class(self.context, route)
+        old = self.page
+        self.page = page_class(self.context, route)
         self.page.set_projecting(self.is_projecting)
         self.page.setObjectName(f"page.{route.name}")
         self.page.rerouted.connect(self._on_rerouted)
@@ -423,7 +425,8 @@ class Shell(QWidget):
             self.refresh_navigation()
 
     def _apply_inbox_changes(self) -> None:
-        changes, self._inbox_changes = self._inbox_changes, ChangeSet()
+        changes = self._inbox_changes
+        self._inbox_changes = ChangeSet()
         if self.session.locked or self.session.person.role is Role.STUDENT or not changes.is_student_activity:
             self._refresh_if_unlocked()
         elif submissions := changes.select(Changes.SUBMISSIONS):
@@ -447,7 +450,8 @@ class Shell(QWidget):
 
     async def _load_edited(self) -> list[working_copies.EditedFile]:
         files = await asyncio.to_thread(working_copies.list_edited_files, self.session)
-        before, self._edited_count = self._edited_count, sum(file.needs_reminder for file in files)
+        before = self._edited_count
+        self._edited_count = sum(file.needs_reminder for file in files)
         if before != self._edited_count:
             self.refresh_status()
         if before < self._edited_count and self.session.locked and self.context.workspaces.opened:
@@ -462,7 +466,7 @@ class Shell(QWidget):
         if (always or self._edited_count) and self._exam.route is None:
             from lms_desktop.views.shell.local_work import EditedFilesDialog  # loads Qt's print support
 
-            self.context.presence.run_when_present(
+            self.context.deferred_dialogs.run_when_present(
                 lambda shell: EditedFilesDialog(shell, self.context, files, self.refresh_edited_files).open()
             )
 
@@ -748,7 +752,7 @@ class Shell(QWidget):
         self.messages.resolved.emit(LOCKED_SOURCE)
         self._show_page(self._route)
         self.refresh_navigation()
-        self.context.presence.mark_present()
+        self.context.deferred_dialogs.mark_present()
 
     def shutdown(self) -> None:
         """Stop all timers, subscriptions and tasks. Call before signing out."""

@@ -113,7 +113,8 @@ NAV_ICONS = {name: icon_name for items in NAV_ITEMS.values() for name, _title, i
 }
 
 
-MIN_WIDTH, MAX_WIDTH = 220, 320
+MIN_WIDTH = 220
+MAX_WIDTH = 320
 TITLE_PADDING = 74  # pixels of the sidebar's width that a course title cannot use
 
 
@@ -208,7 +209,8 @@ class Sidebar(QFrame):
 
     def set_badge(self, name: str, count: int, description: str) -> None:
         """Set a page's badge. Screen readers announce the count followed by `description`."""
-        count_badge, item = self.badges[name], self._items[name, 0]
+        count_badge = self.badges[name]
+        item = self._items[name, 0]
         count_badge.setText(str(count))
         count_badge.setVisible(count > 0)
         item.setAccessibleName(f"{item.text().strip()}, {count} {description}")

@@ -176,12 +176,14 @@ class AppWindow(QWidget):
         from lms_desktop.client.node_client import version_mismatch_notice
         from lms_desktop.protocol.startup import read_startup_status
 
-        notice, tone = "", "accent"
+        notice = ""
+        tone = "accent"
         if self.link is None or self.link.connected:
             self._update_timer.stop()
             notice = version_mismatch_notice(self.link.node if self.link else None)
         elif status := read_startup_status(self.link.data_dir):
-            notice, tone = str(status.message), "danger" if status.failed else "accent"
+            notice = str(status.message)
+            tone = "danger" if status.failed else "accent"
         if notice != self.version_notice.text():
             self.version_notice.set_message(notice, tone)
 
@@ -345,7 +347,8 @@ class AppWindow(QWidget):
         self._stack.addWidget(self._prepared_shell)
 
     def _discard_prepared_shell(self) -> None:
-        shell, self._prepared_shell = self._prepared_shell, None
+        shell = self._prepared_shell
+        self._prepared_shell = None
         if shell is not None:
             self._remove_shell(shell)
 
@@ -487,7 +490,7 @@ class AppWindow(QWidget):
             self.show_view(create_saving_view(self.shell.pending_saves))
             if not await self.shell.pending_saves.wait():
                 self.show_view(self.shell)
-                self.shell.context.presence.mark_present()
+                self.shell.context.deferred_dialogs.mark_present()
                 self._idle_timer.restart()
                 return False
         return True
@@ -513,7 +516,7 @@ class AppWindow(QWidget):
     def _close_dialogs(self) -> None:
         """Close all dialogs and toasts, which may show private content."""
         if self.shell is not None:
-            self.shell.context.presence.mark_away()
+            self.shell.context.deferred_dialogs.mark_away()
         self._dismiss_popups()
 
     def _dismiss_popups(self) -> None:
@@ -616,7 +619,7 @@ class AppWindow(QWidget):
                 dialog = ReminderDialog(self, shell.context, pending, action)
                 dialog.accepted.connect(lambda: self.tasks.start(leave(), key="leave"))
                 dialog.rejected.connect(
-                    lambda: None if was_suspended(dialog) else shell.context.presence.mark_present()
+                    lambda: None if was_suspended(dialog) else shell.context.deferred_dialogs.mark_present()
                 )
                 dialog.open()
                 return
@@ -643,11 +646,13 @@ class AppWindow(QWidget):
         set_default_folder(None)  # it may be this user's workspace
         self._offered_pin = False
         self.messages.history.clear()  # the next person must not read them
-        shell, self.shell = self.shell, None
+        shell = self.shell
+        self.shell = None
         if shell is not None:
             self._remove_shell(shell)
         self.shutdown_guard.set_staff(False)
-        session, self.session = self.session, None
+        session = self.session
+        self.session = None
         if session is not None:
             session.sign_out()
 

@@ -53,7 +53,8 @@ class WorkingCopyWatcher(QObject):
 
     def set_session(self, session: Session) -> None:
         """Watch the files of a user who has just signed in."""
-        self.session, self._signed_in_at = session, time.time()
+        self.session = session
+        self._signed_in_at = time.time()
 
     def stop(self) -> None:
         self._timer.stop()
@@ -66,7 +67,9 @@ class WorkingCopyWatcher(QObject):
 
     async def release(self, settle_s: float = 0.0) -> None:
         """Encrypt the files of the user who is signing out; see `working_copies.sweep`."""
-        leaving, self.session, self._mtimes = self.session, None, {}
+        leaving = self.session
+        self.session = None
+        self._mtimes = {}
         await self._sweep(settle_s, leaving)  # They may have just saved into someone else's folder.
         await self._sweep(settle_s)
 

@@ -249,7 +249,8 @@ class SignInView(QWidget):
         self.passphrase.setEchoMode(QLineEdit.EchoMode.Normal if is_visible else QLineEdit.EchoMode.Password)
 
     def _submit_credentials(self) -> None:
-        username, passphrase = self.username.text().strip(), self.passphrase.text()
+        username = self.username.text().strip()
+        passphrase = self.passphrase.text()
         if not username or not passphrase:
             self.problem.set_message(_("Enter your username and passphrase."), "danger")
             (self.passphrase if username else self.username).setFocus()

@@ -24,7 +24,7 @@ class AnswerSync(QWidget):
 
     def __init__(self, field: QPlainTextEdit, context: PageContext, assignment: int) -> None:
         super().__init__()
-        self.draft = context.workspaces.typed_answer(assignment)
+        self.autosave = context.workspaces.typed_answer(assignment)
         self.banner = Banner()
         self._status = label("", "small", wrap=True)
         self._field = field
@@ -38,20 +38,20 @@ class AnswerSync(QWidget):
 
     def attach(self, submitted: int) -> None:
         """Show the autosave and follow its changes. `submitted` is the number of the latest submission."""
-        self._submitted, self.draft.on_change = submitted, self._update
+        self._submitted, self.autosave.on_change = submitted, self._update
         self._update()
 
     def _on_edit(self) -> None:
         if not self._is_updating:
-            self.draft.edit(self._field.toPlainText(), self._submitted)
-            self._shown = self.draft.answer.text
+            self.autosave.edit(self._field.toPlainText(), self._submitted)
+            self._shown = self.autosave.answer.text
             self._update()
 
     def _update(self) -> None:
         if not isValid(self._field):
             return
-        autosave = self.draft
-        text = self.draft.answer.text
+        autosave = self.autosave
+        text = self.autosave.answer.text
         if text != self._shown:
             self._shown = text
             self._is_updating = True
@@ -105,8 +105,8 @@ class TypedAnswerEditor(QWidget):
     def refresh(self, latest: SubmissionRow | None) -> None:
         """Follow a change: staff may have collected the answer, or restored access to it."""
         self._sync.attach(latest.number if latest else 0)
-        if self._sync.draft.warning:
-            self._context.run_in_background(self._sync.draft.load())
+        if self._sync.autosave.warning:
+            self._context.run_in_background(self._sync.autosave.load())
 
     def set_closed(self, is_closed: bool) -> None:
         """While the assignment accepts nothing, the answer can be read and copied, but not changed."""
@@ -114,7 +114,7 @@ class TypedAnswerEditor(QWidget):
         self.submit_button.setVisible(not is_closed)
 
     async def _load(self, latest: SubmissionRow | None) -> None:
-        autosave = self._sync.draft
+        autosave = self._sync.autosave
         await autosave.load()
         if latest and not (autosave.answer.text or autosave.warning):
             previous = await load_typed_answer(self._context.session, latest)

@@ -14,7 +14,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileError
 from lms_desktop.client.files import pdf_conversion
-from lms_desktop.client.files.destinations import FilePlacement
+from lms_desktop.client.files.destinations import FileDestination
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.client.formatting import format_size
@@ -231,7 +231,7 @@ class FileSelection(QWidget):
     def add_files(
         self,
         paths: Sequence[Path],
-        placements: Mapping[Path, FilePlacement] | None = None,
+        placements: Mapping[Path, FileDestination] | None = None,
         include: Sequence[Excluded] = (),
     ) -> None:
         """Validate paths and add them to the selection, or to the previous version if nothing is selected."""
@@ -254,7 +254,7 @@ class FileSelection(QWidget):
         self._end_check()
 
     async def _check(
-        self, paths: Sequence[Path], placements: Mapping[Path, FilePlacement], include: Sequence[Excluded]
+        self, paths: Sequence[Path], placements: Mapping[Path, FileDestination], include: Sequence[Excluded]
     ) -> None:
         before = self.prepared
         prepared = await api.prepare_submission(

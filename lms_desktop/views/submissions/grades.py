@@ -7,7 +7,7 @@ from functools import partial
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
-from lms_desktop.client.grading.grade_history import HistoryEntry, load_grade_history
+from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import (
@@ -18,7 +18,7 @@ from lms_desktop.client.submissions.student_assignment import (
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.grade_changes.history import history_card
+from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
 from lms_desktop.views.submissions.rubric_card import rubric_card

@@ -214,7 +214,7 @@ class TextEntryDialog(_CreatePdfDialog):
         sync = AnswerSync(self.text, context, assignment)
         self.add(sync.banner, form_field(_("&Your work"), self.text), sync, self._characters, self.busy)
         sync.attach(submitted)
-        context.run_in_background(sync.draft.load())
+        context.run_in_background(sync.autosave.load())
         self._update_character_count()
 
     def pdf_source(self) -> str:

@@ -9,7 +9,7 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidFileError
-from lms_desktop.client.files.destinations import Ambiguity, FilePlacement
+from lms_desktop.client.files.destinations import Ambiguity, FileDestination
 from lms_desktop.client.files.folder_scan import Excluded
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
@@ -70,7 +70,7 @@ class PlacementDialog(Dialog):
         parent: QWidget,
         messages: Notifier,
         ambiguous: Sequence[Ambiguity],
-        on_answered: Callable[[Mapping[Path, FilePlacement]], None],
+        on_answered: Callable[[Mapping[Path, FileDestination]], None],
     ) -> None:
         super().__init__(parent, "placement", _("Replace or add?"), _("&Continue"), messages, width=560)
         self._choices: dict[Path, DropDown] = {}
@@ -90,7 +90,7 @@ class PlacementDialog(Dialog):
         self.submit_button.setEnabled(False)
         self.accepted.connect(lambda: on_answered(self._answers()))
 
-    def _answers(self) -> dict[Path, FilePlacement]:
+    def _answers(self) -> dict[Path, FileDestination]:
         return {path: choice.currentData() for path, choice in self._choices.items()}
 
 

@@ -233,7 +233,8 @@ class ExchangeCard(QFrame):
 
     def _flush_pending(self) -> None:
         if self._pending is not None:
-            state, self._pending = self._pending, None
+            state = self._pending
+            self._pending = None
             self.show_state(state)
 
     def show_state(self, state: ExchangeState) -> None:
@@ -393,7 +394,9 @@ class ExchangeCard(QFrame):
             self._relevance.addLayout(hbox(*buttons, None))
 
     def _show_offers(self, state: ExchangeState) -> None:
-        name, practise, summarise = self.objectName(), self._actions.practise, self._actions.summarise
+        name = self.objectName()
+        practise = self._actions.practise
+        summarise = self._actions.summarise
         if state.reason_code == RelevanceReason.PRACTICE and practise is not None:
             start = button(
                 _("Start practice"), f"{name}.practice", kind="primary", on_click=lambda: practise(state.text)

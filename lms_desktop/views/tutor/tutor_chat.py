@@ -274,7 +274,7 @@ class TutorChatPage(Page):
         await self._load_state()
         if not self.is_loaded:
             # A question in flight is still autosaved. Hide it so that it is not sent twice.
-            name, attachment = api.question_draft_names(self._course, self._assignment)
+            name, attachment = api.question_autosave_names(self._course, self._assignment)
             self._autosave.open(name, restore=not self._chat.is_running)
             self.attachment.autosave.open(attachment)
             self.composer.setFocus()

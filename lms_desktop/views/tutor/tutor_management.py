@@ -58,7 +58,9 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
 
-LIST_WIDTH, CONVERSATION_WIDTH, MAX_CONVERSATION_WIDTH = 470, 540, 760
+LIST_WIDTH = 470
+CONVERSATION_WIDTH = 540
+MAX_CONVERSATION_WIDTH = 760
 MIN_WIDTHS = (350, 330)  # list, conversation
 MODE_TONES = {TutorMode.ON: "success", TutorMode.HINTS: "accent", TutorMode.OFF: "warning"}
 
@@ -334,7 +336,8 @@ class _ConversationsTab(QWidget):
         self._filter()
 
     def _filter(self) -> None:
-        student, assignment = self.student.currentData(), self.assignment.currentData()
+        student = self.student.currentData()
+        assignment = self.assignment.currentData()
         rows = [
             conversation
             for conversation in self._conversations

@@ -53,13 +53,18 @@ class BarChart(QWidget):
     def paintEvent(self, event: QPaintEvent) -> None:
         if not self.bars:
             return
-        palette, metrics, centre = theme.palette, self.fontMetrics(), Qt.AlignmentFlag.AlignCenter
-        text_height, pitch = metrics.height() + 8, self.width() / len(self.bars)
-        baseline, width = self.height() - text_height, min(0.75 * pitch, MAX_BAR_WIDTH)
+        palette = theme.palette
+        metrics = self.fontMetrics()
+        centre = Qt.AlignmentFlag.AlignCenter
+        text_height = metrics.height() + 8
+        pitch = self.width() / len(self.bars)
+        baseline = self.height() - text_height
+        width = min(0.75 * pitch, MAX_BAR_WIDTH)
         scale = (baseline - text_height) / max(1, *(bar.value for bar in self.bars))
         with QPainter(self) as painter:
             for number, bar in enumerate(self.bars):
-                left, top = number * pitch, baseline - bar.value * scale
+                left = number * pitch
+                top = baseline - bar.value * scale
                 box = QRectF(left + (pitch - width) / 2, top, width, baseline - top)
                 painter.fillRect(box, QColor(getattr(palette, bar.tone)))
                 painter.setPen(QColor(palette.text if bar.value else palette.muted))

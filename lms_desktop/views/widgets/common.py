@@ -530,7 +530,8 @@ class FillScrollArea(FramelessScrollArea):
         return super().eventFilter(watched, event)
 
     def _fit(self) -> None:
-        inner, available = self.widget(), self.maximumViewportSize()
+        inner = self.widget()
+        available = self.maximumViewportSize()
         if inner is None:
             return
         minimum = inner.minimumSizeHint().expandedTo(inner.minimumSize())

@@ -347,7 +347,8 @@ class Dialog(QDialog):
             return
         self.body.activate()
         self._form.updateGeometry()
-        layout, width = self.layout(), max(self.width(), self._required_width())
+        layout = self.layout()
+        width = max(self.width(), self._required_width())
         layout.activate()
         height = min(layout.totalHeightForWidth(width) - self._inset, self._available_size().height())
         screen = self.screen().availableGeometry()

@@ -26,7 +26,8 @@ class DueDateEdit(QDateTimeEdit):
     def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
         super().__init__()
         named(self, object_name, accessible_name)
-        self._zone, self._initial = zone, ms
+        self._zone = zone
+        self._initial = ms
         # UTC stops Qt from applying this computer's daylight saving rules to the value.
         self.setTimeZone(QTimeZone(QTimeZone.Initialization.UTC))
         self.setDisplayFormat(_("ddd d MMM yyyy, HH:mm"))
@@ -53,7 +54,8 @@ class DueDateEdit(QDateTimeEdit):
         return moment.replace(hour=17, minute=0)
 
     def _local_time(self) -> datetime:
-        date, time = self.date(), self.time()
+        date = self.date()
+        time = self.time()
         return datetime(date.year(), date.month(), date.day(), time.hour(), time.minute())
 
     def is_past(self) -> bool:

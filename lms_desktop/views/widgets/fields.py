@@ -148,7 +148,8 @@ class DropDown(QComboBox):
             painter.drawControl(QStyle.ControlElement.CE_ComboBoxLabel, option)
 
     def showPopup(self) -> None:
-        view, screen = self.view(), self.screen().availableGeometry()
+        view = self.view()
+        screen = self.screen().availableGeometry()
         bar = view.verticalScrollBar().sizeHint().width()
         view.setMinimumWidth(min(view.sizeHintForColumn(0) + bar + POPUP_PADDING, screen.width()))
         top = self.mapToGlobal(QPoint()).y()
@@ -205,7 +206,8 @@ def passphrase_typo_label(edit: QLineEdit) -> QLabel:
     return reserve_space(note)
 
 
-KEY_GROUPS, KEY_GROUP_LENGTH = 7, 5
+KEY_GROUPS = 7
+KEY_GROUP_LENGTH = 5
 
 
 def format_recovery_key(text: str) -> str:

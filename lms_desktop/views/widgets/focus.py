@@ -55,7 +55,8 @@ def release_focus(focused: QWidget, *, is_temporary: bool = False) -> None:
     The focus is restored on the next event loop iteration. With `is_temporary`, the caller must call
     `restore_focus` instead.
     """
-    ancestry, ancestor = [], focused
+    ancestry = []
+    ancestor = focused
     while (
         (parent := ancestor.parentWidget()) is not None
         and not ancestor.isWindow()

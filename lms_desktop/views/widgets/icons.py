@@ -77,7 +77,8 @@ class IconLabel(QLabel):
 
     def set_icon(self, name: str, role: str = "muted") -> None:
         """Change the icon and its palette colour."""
-        self._name, self._role = name, role
+        self._name = name
+        self._role = role
         self.update()
 
     def paintEvent(self, event: QPaintEvent) -> None:

@@ -56,7 +56,8 @@ class ImportPreview(QWidget):
             ],
             identity=id,
         )
-        self._counts, details = label("", "muted", wrap=True), label("", wrap=True, selectable=True)
+        self._counts = label("", "muted", wrap=True)
+        details = label("", wrap=True, selectable=True)
         self.table.row_selected.connect(lambda row: details.setText(_notes(row) if row else ""))
         self._filter = DropDown(f"{object_name}.filter", _("Status"))
         self._filter.addItem(_("All statuses"), "")
@@ -87,7 +88,8 @@ class ImportPreview(QWidget):
         self.table.selectRow(0)
 
     def _save(self, path: Path) -> None:
-        columns, dialog = self.table.rows.columns, self.window()
+        columns = self.table.rows.columns
+        dialog = self.window()
         assert isinstance(dialog, Dialog)
         rows = ([column.text(row) for column in columns] for row in self.rows)
         dialog.tasks.start(

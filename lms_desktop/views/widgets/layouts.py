@@ -114,7 +114,9 @@ class MasonryLayout(_BaseLayout):
         """
         super().__init__(*widgets)
         self.setContentsMargins(0, 0, 0, 0)
-        self._min_width, self._gap, self._column_gap = min_width, gap, column_gap
+        self._min_width = min_width
+        self._gap = gap
+        self._column_gap = column_gap
         self._cache: dict[int, list[tuple[QLayoutItem, QRect]]] = {}  # keyed by width
 
     def invalidate(self) -> None:

@@ -51,7 +51,8 @@ class DividedRows(QWidget):
         self.setLayout(self.box)
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        painter, colour = QPainter(self), QColor(theme.palette.border)
+        painter = QPainter(self)
+        colour = QColor(theme.palette.border)
         for number in range(self.box.count()):
             rect = self.box.itemAt(number).geometry()
             if rect.top() > 0:
@@ -90,8 +91,10 @@ class LazyList(QVBoxLayout):
     def set_items(self, items: Sequence[T], make_row: Callable[[T], QWidget]) -> None:
         """Replace the items. `make_row` creates an item's widget when it is first shown."""
         clear_layout(self._box)
-        self._items, self._make_row = items, make_row
-        before, self.visible_count = self.visible_count, 0
+        self._items = items
+        self._make_row = make_row
+        before = self.visible_count
+        self.visible_count = 0
         self.grow_to(max(before, INITIAL_ITEM_COUNT))
 
     def grow_to(self, count: int) -> None:

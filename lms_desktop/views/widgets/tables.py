@@ -124,7 +124,9 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         if list(map(self._identity, ordered)) != list(map(self._identity, self._rows)):
             self.set_rows(rows)
             return False
-        before, self._unsorted, self._rows = self._rows, list(rows), ordered
+        before = self._rows
+        self._unsorted = list(rows)
+        self._rows = ordered
         for number, (old, new) in enumerate(zip(before, ordered, strict=True)):
             if old is not new and old != new:
                 self._emit_row_changed(number)
@@ -233,7 +235,8 @@ class PillDelegate(QStyledItemDelegate):
     """Paints cells that have a tone as coloured status pills."""
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
-        text, tone = index.data(), index.data(TONE_ROLE)
+        text = index.data()
+        tone = index.data(TONE_ROLE)
         if tone is None or not text:
             super().paint(painter, option, index)
             return

@@ -37,7 +37,8 @@ class VirtualList(FramelessScrollArea, Generic[W]):
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setVerticalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOn)  # the width must not oscillate
         header.setParent(self.canvas)
-        self._header, self._create_row = header, create_row
+        self._header = header
+        self._create_row = create_row
         self.keys: list[int] = []
         self.rows: dict[int, W] = {}
         self._indexes: dict[int, int] = {}
@@ -89,7 +90,8 @@ class VirtualList(FramelessScrollArea, Generic[W]):
     def reveal(self, key: int) -> W:
         """Scroll as little as possible to show a row, and return it."""
         top, bottom = self.span(key)
-        start, height = self.verticalScrollBar().value(), self.viewport().height()
+        start = self.verticalScrollBar().value()
+        height = self.viewport().height()
         if top < start or bottom > start + height or key not in self.rows:
             self._ensure_row(key)
             self.scroll_to((key, 0 if top < start else min(self._heights[key] - height, 0)))

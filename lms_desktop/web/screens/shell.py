@@ -167,8 +167,8 @@ def _sign_out() -> Element:
     return card("", disclosure(_("Sign out"), h("p", warning), h("div.actions", sign_out)))
 
 
-async def save_draft(app: App, *, name: str, text: str) -> None:
-    await app.save_draft(name, text)
+async def save_autosave(app: App, *, name: str, text: str) -> None:
+    await app.save_autosave(name, text)
 
 
 ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {

@@ -64,7 +64,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
     reuse = can_reuse and button(
         _("Add the files of your last version"), call("submission.reuse_files", **key), kind="quiet"
     )
-    text = await app.load_draft(f"answer/{assignment}")  # if the assignment used to ask for text
+    text = await app.load_autosave(f"answer/{assignment}")  # if the assignment used to ask for text
     typed = text and disclosure(_("Unsubmitted text"), h("p.verbatim", text))
     if not uploads:
         return h("form.stack", typed, pickers, reuse)
@@ -80,7 +80,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
             _("Comment for your instructor (optional)"),
             "note",
             autosave,
-            await app.load_draft(autosave),
+            await app.load_autosave(autosave),
             rows=2,
         ),
         h(
@@ -187,14 +187,14 @@ async def reuse_files(app: App, *, assignment: str, title: str) -> Effect:
 
 async def submit_files(app: App, *, assignment: str, title: str, note: str) -> Effect:
     await app.uploads.add(int(assignment), title, await _selection(app, assignment), note)
-    await app.save_draft(f"note/{assignment}", "")
+    await app.save_autosave(f"note/{assignment}", "")
     return Effect()
 
 
 async def edit_files(app: App, *, assignment: str, title: str, upload: str, note: str) -> Effect:
     """Stop sending, and put the files back in the form."""
     await add_files(app, assignment=assignment, title=title, files=await app.uploads.files(upload))
-    await app.save_draft(f"note/{assignment}", note)
+    await app.save_autosave(f"note/{assignment}", note)
     return await discard(app, upload=upload)
 
 
@@ -207,7 +207,7 @@ async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool)
     reuse = call("submission.reuse_answer", assignment=assignment)
     return h(
         "form.stack",
-        text_field(_("Your answer"), "text", autosave, await app.load_draft(autosave), rows=10),
+        text_field(_("Your answer"), "text", autosave, await app.load_autosave(autosave), rows=10),
         can_reuse and button(_("Insert your last answer"), reuse, kind="quiet"),
         h("p.muted", _("Your text is saved on this device. It is not submitted until you press Submit.")),
         h("button.button.primary", icon("send"), _("Submit")),
@@ -220,7 +220,7 @@ async def submit_answer(app: App, *, assignment: str, title: str, text: str) -> 
     await app.uploads.add(
         int(assignment), title, [ChosenFile(ANSWER_FILE_NAME, text.encode(errors="replace"))]
     )
-    await app.save_draft(f"answer/{assignment}", "")
+    await app.save_autosave(f"answer/{assignment}", "")
     return Effect(fields={f"answer/{assignment}": ""})
 
 
@@ -245,15 +245,15 @@ async def edit_answer(app: App, *, assignment: str, upload: str) -> Effect:
 
 async def _prepend_answer(app: App, assignment: str, text: str) -> Effect:
     autosave = f"answer/{assignment}"
-    typed = await app.load_draft(autosave)
+    typed = await app.load_autosave(autosave)
     text = typed if text in typed else "\n\n".join(filter(None, (text, typed)))
-    await app.save_draft(autosave, text)
+    await app.save_autosave(autosave, text)
     return Effect(fields={autosave: text})
 
 
 async def leftovers(app: App, *, assignment: str) -> Element:
     """Show unsent work for an assignment that is closed or cannot be loaded."""
-    text = await app.load_draft(f"answer/{assignment}")
+    text = await app.load_autosave(f"answer/{assignment}")
     uploads = [card(upload.title, _status(upload, None)) for upload in await _uploads(app, assignment)]
     return h("div.stack", uploads, text and card(_("Not submitted"), h("p.verbatim", text)))
 

@@ -106,7 +106,7 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
     setting = await get_effective_setting(session, course=course, assignment=assignment)
     topic = f"{course}/{assignment}"
     await (await _open_chat(app, topic)).refresh_record_answers()
-    text = await app.load_draft(f"ask/{topic}")
+    text = await app.load_autosave(f"ask/{topic}")
     on_input = call("tutor.save_question", topic=topic)
     question = text_field(
         _("Your question"), "text", f"ask/{topic}", text, input=on_input, required=True, enterkeyhint="send"
@@ -120,7 +120,7 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
         ),
         part("tutor.transcript", "tutor", topic=topic),
         banner(describe_restriction(setting, session.zone), "warning"),
-        part("tutor.draft_help", "question", topic=topic, message=get_safety_message(session)),
+        part("tutor.check_typed_text", "question", topic=topic, message=get_safety_message(session)),
         h(
             "form.composer",
             question,
@@ -137,13 +137,13 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
 
 
 async def save_question(app: App, *, topic: str, text: str) -> None:
-    await app.save_draft(f"ask/{topic}", text)
+    await app.save_autosave(f"ask/{topic}", text)
     app.emit("question")
 
 
-async def draft_help(app: App, *, topic: str, message: str) -> Element | None:
+async def check_typed_text(app: App, *, topic: str, message: str) -> Element | None:
     """Show the safety message as soon as a risk phrase is typed. The text does not leave the device."""
-    text = await app.load_draft(f"ask/{topic}")
+    text = await app.load_autosave(f"ask/{topic}")
     return _help(message, topic, text) if text and contains_risk_phrase(text) else None
 
 
@@ -170,7 +170,7 @@ async def ask(app: App, *, topic: str, text: str) -> Effect:
 
 async def check_work(app: App, *, topic: str) -> Effect:
     """Send what has been typed, which is autosaved, as work to be checked."""
-    return await _send(app, topic, await app.load_draft(f"ask/{topic}"), CHECK_WORK)
+    return await _send(app, topic, await app.load_autosave(f"ask/{topic}"), CHECK_WORK)
 
 
 async def _send(app: App, topic: str, text: str, study: StudyTask | None) -> Effect:
@@ -360,8 +360,8 @@ async def resume(app: App, *, conversation: str) -> Effect:
 async def compose(app: App, *, topic: str, text: str) -> Effect:
     """Open the message form with `text`, after anything that is already in it."""
     await app.session()  # Offline, stay on the screen that has the safety message.
-    if text.strip() not in (autosave := await app.load_draft(f"message/{topic}")):
-        await app.save_draft(f"message/{topic}", f"{autosave}\n\n{text}".strip())
+    if text.strip() not in (autosave := await app.load_autosave(f"message/{topic}")):
+        await app.save_autosave(f"message/{topic}", f"{autosave}\n\n{text}".strip())
     return Effect(go=link("message", topic))
 
 
@@ -371,7 +371,7 @@ async def show_message(app: App, course: int, assignment: int) -> Element:
     autosave = f"message/{topic}"
     form = h(
         "form.card",
-        text_field(_("Your message"), "text", autosave, await app.load_draft(autosave), rows=7),
+        text_field(_("Your message"), "text", autosave, await app.load_autosave(autosave), rows=7),
         h(
             "p.muted",
             _("Your instructors and teaching assistants can see this message. Other students cannot."),
@@ -389,7 +389,7 @@ async def send_message(app: App, *, course: str, assignment: str, text: str) -> 
     sent = await ask_instructor(
         await app.session(), course=int(course), assignment=int(assignment) or None, text=text
     )
-    await app.save_draft(f"message/{course}/{assignment}", "")
+    await app.save_autosave(f"message/{course}/{assignment}", "")
     message = _("Message sent. Replies appear under Discussions on school computers.")
     if sent.is_pending:
         message = _("Your message will be delivered later. If you need help now, go to an adult.")

@@ -17,7 +17,7 @@ from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.import_export.exporter import export_course
-from lms_desktop.client.import_export.importer import CourseImport, ImportOptions, TransferReport
+from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
 from lms_desktop.client.import_export.reading import CheckedCourse, read_course
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -40,7 +40,7 @@ async def read(path: Path) -> CheckedCourse:
 
 async def import_new(session: Session, path: Path) -> int:
     course = (await create_course(session, COURSE)).record_id
-    assert await CourseImport(session, course, await read(path)).run(ImportOptions()) == TransferReport(
+    assert await CourseImport(session, course, await read(path)).run(ImportOptions()) == ImportExportReport(
         (), ()
     )
     return course
@@ -61,7 +61,7 @@ def test_hidden_content_stays_encrypted_until_it_is_published(classroom: Classro
         omar, mia, course = classroom.instructor, classroom.students[0], classroom.course
         job = CourseImport(omar, course, await read(mbz))
         assert "keeps its own grading scheme" in (await job.preview()).notes[-1]
-        assert await job.run(ImportOptions(days=182)) == TransferReport((), ())
+        assert await job.run(ImportOptions(days=182)) == ImportExportReport((), ())
         assert not (await load_scheme(omar, course)).weighted
         assert (
             ", ".join((await titles(mia, course))[1:])
@@ -109,7 +109,7 @@ def test_an_interrupted_import_continues_on_any_computer_without_duplicates(
         await create_course(omar, COURSE)  # This computer has now applied everything earlier.
         job = CourseImport(omar, course, await read(path))
         assert await job.previous_options() == options
-        assert await job.run(options) == TransferReport((), ())
+        assert await job.run(options) == ImportExportReport((), ())
         assert await titles(omar, course) == [
             item.title for item in source.model.items if item.title not in ("Tool", "News")
         ]

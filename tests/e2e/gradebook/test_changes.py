@@ -13,7 +13,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.gradebook import changes, editing, settings
-from lms_desktop.client.gradebook.history import load_change_history
+from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, rubrics
 from lms_desktop.client.grading.own_grades import load_own_grades

@@ -15,7 +15,7 @@ from lms_desktop.client.cohorts import year_end
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing, grade_transfers, settings
-from lms_desktop.client.gradebook.history import load_change_history
+from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer

@@ -33,7 +33,7 @@ from lms_desktop.client.grading import (
 )
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_csv import ImportState
-from lms_desktop.client.grading.grade_history import find_grade_conflict
+from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.returned_files import ReturnState
 from lms_desktop.client.people import people

@@ -13,7 +13,7 @@ from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.grade_history import find_grade_conflict
+from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

@@ -14,7 +14,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, regrade_requests, rubrics
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore
-from lms_desktop.client.grading.grade_history import find_grade_conflict, load_grade_history
+from lms_desktop.client.grading.grade_revisions import find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.machines.restore import restore_school

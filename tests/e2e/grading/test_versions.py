@@ -19,7 +19,7 @@ from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.grading import bulk_download, grade_csv, grades, returned_files, rubrics
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
-from lms_desktop.client.grading.grade_history import find_grade_conflict
+from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.programming import autograding as autograding
 from lms_desktop.client.programming.suites import CRITERION_IDS

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.client.errors import CannotDecryptError, SignedOutError
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions import submit

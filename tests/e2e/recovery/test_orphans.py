@@ -12,7 +12,7 @@ from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
 from lms_desktop.client.grading import comment_bank, grades, returned_files
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer

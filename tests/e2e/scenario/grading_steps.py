@@ -6,7 +6,7 @@ from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.session import Session

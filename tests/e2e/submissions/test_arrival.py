@@ -19,7 +19,7 @@ from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import derive_record_id
-from lms_desktop.school.submissions.receipts import parse_submission
+from lms_desktop.school.submissions.receipt_verification import parse_submission
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash

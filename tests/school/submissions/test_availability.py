@@ -19,7 +19,7 @@ from lms_desktop.school.home_access.settings import AccessSet, AccessSettings
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quizzes import AttemptStart
-from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     get_student_status,

@@ -11,8 +11,8 @@ from lms_desktop.school.deadlines import Timing
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonRename
-from lms_desktop.school.submissions import receipts, submission_status, submissions
-from lms_desktop.school.submissions.receipts import ReceiptClaim
+from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
+from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.trust.receipts import Receipt
 from tests.school.first_week import FirstWeek
 from tests.school.world import (
@@ -92,7 +92,7 @@ def test_lost_submission_can_be_claimed_once(recovered: Classroom) -> None:
     world, assignment = recovered.world, recovered.assignment
     claim = world.make_claim(recovered.ann, "ann", assignment)
     claim_id = world.accept(recovered.ann, claim)
-    (row,) = receipts.list_claims(world.db, assignment)
+    (row,) = receipt_verification.list_claims(world.db, assignment)
     assert (row.claim, row.name, row.accepted, row.epoch, row.resubmission) == (
         claim_id,
         "Ann Lee",
@@ -100,8 +100,8 @@ def test_lost_submission_can_be_claimed_once(recovered: Classroom) -> None:
         1,
         None,
     )
-    assert receipts.list_student_claims(world.db, assignment, recovered.ann) == [row]
-    assert receipts.list_student_claims(world.db, assignment, recovered.bo) == []
+    assert receipt_verification.list_student_claims(world.db, assignment, recovered.ann) == [row]
+    assert receipt_verification.list_student_claims(world.db, assignment, recovered.bo) == []
     assert world.reject(recovered.instructor, claim) is Outcome.ALREADY_EXISTS
     (message,) = [
         entry.message for entry in world.audit(5) if entry.kind == ReceiptClaim.KIND and not entry.code
@@ -115,7 +115,7 @@ def test_resubmission_is_matched_by_file_commitment(recovered: Classroom) -> Non
     world, assignment = recovered.world, recovered.assignment
     world.accept(recovered.instructor, world.make_claim(recovered.ann, "ann", assignment))
     resubmission = world.accept(recovered.ann, world.make_submission(assignment))
-    assert receipts.list_claims(world.db, assignment)[0].resubmission == resubmission
+    assert receipt_verification.list_claims(world.db, assignment)[0].resubmission == resubmission
 
 
 def test_claim_allows_resubmission_with_original_time_after_close(
@@ -158,17 +158,19 @@ def test_claim_must_match_its_receipt(recovered: Classroom, wrong: dict[str, obj
 def test_forged_receipt_is_rejected(recovered: Classroom) -> None:
     world, assignment = recovered.world, recovered.assignment
     forged = world.make_lost_receipt(recovered.ann, "ann", assignment, signer="mallory")
-    assert world.reject(ADMIN, receipts.claim_from_receipt(forged)) is Outcome.INVALID_RECEIPT
+    assert world.reject(ADMIN, receipt_verification.claim_from_receipt(forged)) is Outcome.INVALID_RECEIPT
     wrong_author = world.make_lost_receipt(recovered.ann, "bo", assignment)
-    assert world.reject(ADMIN, receipts.claim_from_receipt(wrong_author)) is Outcome.INVALID_RECEIPT
+    assert (
+        world.reject(ADMIN, receipt_verification.claim_from_receipt(wrong_author)) is Outcome.INVALID_RECEIPT
+    )
 
 
 def test_surviving_submission_cannot_be_claimed(recovered: Classroom) -> None:
     world, assignment = recovered.world, recovered.assignment
     surviving = world.make_lost_receipt(recovered.ann, "ann", assignment, index=-3)
-    assert world.reject(recovered.ann, receipts.claim_from_receipt(surviving)) is Outcome.NOT_LOST
+    assert world.reject(recovered.ann, receipt_verification.claim_from_receipt(surviving)) is Outcome.NOT_LOST
     world.start_epoch()
-    current_epoch_claim = receipts.claim_from_receipt(
+    current_epoch_claim = receipt_verification.claim_from_receipt(
         world.make_lost_receipt(recovered.ann, "ann", assignment, epoch=2)
     )
     world.db.execute("DELETE FROM school_epochs WHERE epoch = 3")
@@ -215,7 +217,9 @@ def test_name_entries_are_listed_separately(classroom: Classroom) -> None:
 def test_claim_keeps_the_time_of_arrival_at_the_gateway(recovered: Classroom) -> None:
     world, assignment = recovered.world, recovered.assignment
     lost = Receipt.parse(world.make_lost_receipt(recovered.ann, "ann", assignment))
-    claim = receipts.claim_from_receipt(replace(lost, arrived=START).sign(b"", signing_key_for("A")).raw)
+    claim = receipt_verification.claim_from_receipt(
+        replace(lost, arrived=START).sign(b"", signing_key_for("A")).raw
+    )
     assert world.reject(recovered.ann, replace(claim, arrived=START - 1)) is Outcome.INVALID_RECEIPT
     world.accept(recovered.ann, claim)
     world.accept(recovered.ann, world.make_submission(assignment))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.school.submissions.receipts import (
+from lms_desktop.school.submissions.receipt_verification import (
     ReceiptState,
     ReceiptVerification,
     RecordedEntry,

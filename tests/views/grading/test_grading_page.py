@@ -23,7 +23,7 @@ from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import bulk_download, grades, returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session, WriteResult

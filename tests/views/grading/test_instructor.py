@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QListWidgetItem, QPushButton
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import CourseRow

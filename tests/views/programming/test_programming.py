@@ -27,7 +27,7 @@ from lms_desktop.client.programming.suites import (
     save_suite,
 )
 from lms_desktop.client.records import load_copyable_records, load_records
-from lms_desktop.client.tutor.tutor import question_draft_names
+from lms_desktop.client.tutor.tutor import question_autosave_names
 from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
@@ -284,7 +284,7 @@ def test_student_sees_a_diff_and_takes_it_to_the_tutor(open_app, scenario, assig
     mia.wait_for_text("2 of 3 tests passed")
     assert mia.find("tests.expected").toPlainText() == "  Searching 3 numbers\n≠ Index: 2\n"
     assert mia.find("tests.actual").toPlainText() == "  Searching 3 numbers\n≠ Index: -1\n"
-    _question, draft = question_draft_names(scenario.classroom.course, assignment)
+    _question, draft = question_autosave_names(scenario.classroom.course, assignment)
     mia.run(mia.page.session.local_autosaves.save(draft, SavedText("My plan")))
     mia.press("tests.ask")
     attached = mia.find("ask.attachment").toPlainText()

@@ -14,7 +14,7 @@ import pytest
 
 from lms_desktop.assessment.prompts import ItemPrompt, Response
 from lms_desktop.client.courses.course import create_course, enrol
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.people.people import NewPerson, add_person
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz

@@ -19,10 +19,10 @@ from lms_desktop.assessment.types.base import Evaluation
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.courses.course import edit_assignment, get_assignment, list_courses
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
-from lms_desktop.client.gradebook.history import load_change_history
+from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
-from lms_desktop.client.grading.grade_history import load_grade_history
+from lms_desktop.client.grading.grade_revisions import load_grade_history
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes import collecting
 from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt

@@ -281,13 +281,13 @@ def test_instructor_reviews_drafted_questions(
     omar = open_app("A").sign_in("omar")
     visit(omar, Route("item_bank", biology.course, "Biology", "bank"))
     omar.press("bank.draft")
-    dialog = omar.dialog("draft_questions")
+    dialog = omar.dialog("generate_questions")
     omar.wait_until(dialog.material.count)
-    omar.press("draft_questions.ok")
+    omar.press("generate_questions.ok")
     omar.wait_for_text("not running a language model")
     run(biology.start_tutor(write_scripted_gguf(tmp_path / "llm", DRAFT)), timeout_s=TIMEOUT_S)
-    omar.press("draft_questions.ok")
-    omar.press("draft_questions.1.review")
+    omar.press("generate_questions.ok")
+    omar.press("generate_questions.1.review")
     bank = dialog._bank
     assert not bank.items
     omar.press("item_dialog.ok")

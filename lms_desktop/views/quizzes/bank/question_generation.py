@@ -11,7 +11,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.tutor.question_generation import (
     DRAFTS_PER_DOCUMENT,
     GeneratedQuestion,
-    draft_questions,
+    generate_questions,
 )
 from lms_desktop.i18n import _
 from lms_desktop.school.tutor.tutor import DocumentKind
@@ -30,7 +30,7 @@ class GenerateQuestionsDialog(Dialog):
     def __init__(self, parent: QWidget, context: PageContext, bank: ItemBank) -> None:
         super().__init__(
             parent,
-            "draft_questions",
+            "generate_questions",
             _("Draft questions with AI"),
             _("Draft questions"),
             context.messages,
@@ -40,9 +40,11 @@ class GenerateQuestionsDialog(Dialog):
         self._context = context
         self._bank = bank
         self._numbers = count(1)
-        self.material = DropDown("draft_questions.material", _("Material"))
+        self.material = DropDown("generate_questions.material", _("Material"))
         self._progress = label("", "muted", wrap=True)
-        self._stop = button(_("Stop"), "draft_questions.stop", icon_name="stop", on_click=self.tasks.cancel)
+        self._stop = button(
+            _("Stop"), "generate_questions.stop", icon_name="stop", on_click=self.tasks.cancel
+        )
         self._stop.hide()
         self._cards = vbox(gap=8)
         questions = ScrollPage(self._cards, None, padding=0)
@@ -77,7 +79,7 @@ class GenerateQuestionsDialog(Dialog):
         self._progress.setText(progress.format(done=0, total=DRAFTS_PER_DOCUMENT))
         self._stop.show()
         try:
-            async for question in draft_questions(
+            async for question in generate_questions(
                 self._context.session, course=self._bank.course, material=material
             ):
                 tried += 1
@@ -96,7 +98,7 @@ class GenerateQuestionsDialog(Dialog):
 
     def add_draft(self, draft: GeneratedQuestion) -> None:
         """Show a question with its citation."""
-        name = f"draft_questions.{next(self._numbers)}"
+        name = f"generate_questions.{next(self._numbers)}"
         source = draft.source
         card = Card(
             label(draft.item.title, "strong", wrap=True),

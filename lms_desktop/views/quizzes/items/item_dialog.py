@@ -83,7 +83,7 @@ class ItemDialog(Dialog):
     """Edits a question and awaits `save` with the validated result.
 
     Args:
-        draft_name: Identifies the question for autosave.
+        autosave_name: Identifies the question for autosave.
         categories: The bank's categories, or None to correct a published key. That hides the name, category
             and points, and disables what students see.
     """
@@ -94,7 +94,7 @@ class ItemDialog(Dialog):
         context: PageContext,
         course: int,
         item: QuizItem,
-        draft_name: str,
+        autosave_name: str,
         save: Callable[[QuizItem], Awaitable[object]],
         categories: Sequence[str] | None = None,
     ) -> None:
@@ -155,10 +155,10 @@ class ItemDialog(Dialog):
             self.text.setEnabled(False)
             self.attribution.setEnabled(False)
             only = (self.key, *self.feedback.values(), self.hints, self.skills)
-            FormAutosave(self, context, draft_name, only=only)
+            FormAutosave(self, context, autosave_name, only=only)
         else:
             self.text.setFocus()
-            FormAutosave(self, context, draft_name)
+            FormAutosave(self, context, autosave_name)
 
     def _practice_tabs(self) -> list[tuple[str, tuple[QWidget, ...]]]:
         """Return the titles and contents of the tabs for hints, skills and attribution."""

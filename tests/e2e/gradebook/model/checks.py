@@ -10,10 +10,10 @@ from pathlib import Path
 from pypdf import PdfReader
 
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
+from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.changes import GradeChange
 from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
-from lms_desktop.client.gradebook.history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.grading.own_grades import load_own_grades

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 from lms_desktop.client.formatting import format_datetime, now_ms
-from lms_desktop.client.gradebook.history import PastChange
-from lms_desktop.client.grading.grade_history import HistoryEntry
+from lms_desktop.client.gradebook.change_history import PastChange
+from lms_desktop.client.grading.grade_revisions import HistoryEntry
 from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.i18n import _
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel

@@ -1,6 +1,6 @@
 """A grade's revisions, and the conflicts between graders that they reveal.
 
-The reasons for changes to a student's grades and total are in `client/gradebook/history.py`.
+The reasons for changes to a student's grades and total are in `client/gradebook/change_history.py`.
 """
 
 from collections.abc import Sequence
