@@ -388,7 +388,7 @@ class LabShutdownCheck:
 
 
 def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> MachineShutdownCheck:
-    """Check whether shutting a machine down would strand work, lose quorum or end home access.
+    """Check whether shutting a machine down would strand work or files, lose quorum or end home access.
 
     The answer holds for this machine alone: once a storage node is off, the others may be needed.
     """
@@ -404,9 +404,17 @@ def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> 
         return MachineShutdownCheck(False, _("No: stops sync"))
     if machine.machine == overview.gateway:
         return MachineShutdownCheck(False, _("No: gateway"))
+    if machine.storage_node and not _has_all_files_without(overview, machine):
+        return MachineShutdownCheck(False, _("No: copying files"))
     if machine.storage_node:
         return MachineShutdownCheck(True, _("Yes, one at a time"))
     return MachineShutdownCheck(True, _("Yes"))
+
+
+def _has_all_files_without(overview: MachinesOverview, machine: MachineInfo) -> bool:
+    """Return whether another storage node that is online can serve every file."""
+    others = overview.online_storage - {machine.machine}
+    return any(row.has_all_files for row in overview.members if row.machine in others)
 
 
 def _holds_lost_entries(machine: MachineInfo, overview: MachinesOverview) -> bool:

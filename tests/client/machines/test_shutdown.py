@@ -1,5 +1,6 @@
 """Whether the lab is safe to shut down, given each machine's reported state."""
 
+import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.machines.machines import MachinesOverview, check_lab_shutdown, check_machine_shutdown
@@ -9,7 +10,7 @@ STATUS = NodeStatus("learner", 1, 1, 5, 5, b"", b"", 0, True, ())
 
 
 def machine(name: str, *, was_seen: bool = True, online: bool = True, unsynced: int = 0) -> MachineInfo:
-    seen, other = 1 if was_seen else None, (False, False, False, 1)
+    seen, other = 1 if was_seen else None, (False, False, False, 1, False, True)
     return MachineInfo(1, name, online, seen, "learner", 5, 0, "1", "h", 1, 2, False, unsynced, 0, *other)
 
 
@@ -51,3 +52,45 @@ def test_the_gateway_is_named_as_needed_for_home_access() -> None:
     assert [check_machine_shutdown(row, overview).text for row in overview.machines] == ["No: gateway", "Yes"]
     assert overview.gateway_warning(gateway).startswith("Office is the gateway")
     assert overview.gateway_warning(other) == ""
+
+
+def storage_computers(count: int, voters: int) -> list[MachineInfo]:
+    return [
+        replace(
+            machine(f"PC-{number}"),
+            machine=number,
+            role="voter" if number < voters else "learner",
+            storage_node=True,
+        )
+        for number in range(count)
+    ]
+
+
+def safe_ones(*machines: MachineInfo) -> list[int]:
+    overview = MachinesOverview(machines, (), STATUS)
+    return [row.machine for row in machines if check_machine_shutdown(row, overview).safe]
+
+
+@pytest.mark.parametrize(
+    ("count", "voters", "offline", "expected"),
+    [
+        (1, 1, 0, []),
+        (2, 1, 0, [1]),
+        (2, 2, 0, []),
+        (4, 3, 1, [3]),
+        (4, 4, 1, []),
+        (5, 5, 1, [1, 2, 3, 4]),
+        (5, 5, 2, []),
+    ],
+)
+def test_only_a_spare_storage_computer_may_go(count: int, voters: int, offline: int, expected) -> None:
+    storage = [replace(row, online=row.machine >= offline) for row in storage_computers(count, voters)]
+    assert safe_ones(*storage) == expected
+
+
+def test_the_last_online_computer_with_every_file_must_stay_on() -> None:
+    first, second, third, fourth = storage_computers(4, 3)
+    copying = [replace(row, has_all_files=False) for row in (second, third)]
+    assert safe_ones(first, *copying, replace(fourth, online=False)) == [1, 2]
+    assert safe_ones(first, *copying, fourth) == [0, 1, 2, 3]
+    assert safe_ones(replace(first, has_all_files=False), *copying) == [], "each may have an only copy"
