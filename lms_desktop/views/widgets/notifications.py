@@ -15,22 +15,21 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
-from PySide6.QtCore import QEvent, QObject, QPoint, QSize, Qt, QTimer, Signal
-from PySide6.QtGui import QGuiApplication, QKeyEvent, QResizeEvent
-from PySide6.QtWidgets import QPlainTextEdit, QWidget
+from PySide6.QtCore import QEvent, QObject, Qt, QTimer, Signal
+from PySide6.QtGui import QKeyEvent, QResizeEvent
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.common import Card, button, hbox, icon_button, named
+from lms_desktop.views.widgets.common import button, hbox, icon_button
 from lms_desktop.views.widgets.screen_reader import announce
-from lms_desktop.views.widgets.status_bar import MESSAGE_HEIGHT, StatusMessage
+from lms_desktop.views.widgets.status_bar import DETAILS_SIZE, MESSAGE_HEIGHT, StatusMessage
 
 TOAST_DURATION_S = 5
 LONG_TOAST_DURATION_S = 15  # time to read a warning, or to reach a button
 MAX_OPEN_TOASTS = 3
 MAX_WIDTH_FRACTION = 0.65  # of the window; the rest is for lasting conditions
-DETAILS_SIZE = QSize(560, 220)
 MAX_HISTORY = 200
 CONNECTION_SOURCE = "connection"
 """Emit `Notifier.resolved` with this to dismiss every error that an unreachable node caused."""
@@ -134,15 +133,16 @@ class Notifier(QObject):
 class Toast(StatusMessage):
     """The widget that displays one notification."""
 
+    NAME = "toast"
+
     def __init__(self, message: Notification, on_close: Callable[[Toast], None]) -> None:
         super().__init__(message.full_text, message.tone)
         self.message = message
         self._close = on_close
+        self._is_covered = False
         row = self.layout()  # Its buttons have no mnemonics, which would clash with those of the page.
         if message.action:
             row.addWidget(button(message.action.text, "toast.action", kind="link", on_click=self._run_action))
-        if message.is_problem:
-            row.addWidget(button(_("Details"), "toast.details", kind="link", on_click=self._show_details))
         close = icon_button("close", "toast.close", _("Dismiss notification"), lambda: on_close(self))
         close.setFixedSize(MESSAGE_HEIGHT, MESSAGE_HEIGHT)
         row.addWidget(close)
@@ -153,6 +153,9 @@ class Toast(StatusMessage):
     def set_on_top(self, is_on_top: bool) -> None:
         """Show or hide the toast. A hidden warning waits to be read, but an action expires regardless."""
         self.setVisible(is_on_top)
+        if is_on_top and self._is_covered:  # It may have been covered before it was spoken.
+            announce(self, self.message.full_text)
+        self._is_covered = not is_on_top
         if not is_on_top and not self.message.action:
             self._timer.stop()
         elif not self.message.is_persistent and not self._timer.isActive():
@@ -163,21 +166,15 @@ class Toast(StatusMessage):
         if self.message.action:
             self.message.action.run()
 
-    def _show_details(self) -> None:
-        """Open the whole message above the toast, with a button that copies it."""
+    def has_details(self) -> bool:
+        return self.message.is_problem or super().has_details()
+
+    def details_text(self) -> str:
+        return "\n".join(filter(None, (self.message.text, self.message.hint, self.message.details)))
+
+    def show_details(self) -> None:
         self._timer.stop()  # It stays until it is dismissed.
-        parts = (self.message.text, self.message.hint, self.message.details)
-        text = "\n".join(filter(None, parts))
-        view = named(QPlainTextEdit(text), "toast.details_text", _("Details"))
-        view.setReadOnly(True)
-        copy = button(_("Copy"), "toast.copy", on_click=lambda: QGuiApplication.clipboard().setText(text))
-        popup = Card(view, hbox(None, copy), padding=12, role="popover")
-        popup.setParent(self, Qt.WindowType.Popup)
-        popup.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        popup.resize(DETAILS_SIZE)
-        popup.move(self.mapToGlobal(QPoint(0, -DETAILS_SIZE.height())))
-        popup.show()
-        view.setFocus()
+        super().show_details()
 
 
 class ToastArea(QWidget):

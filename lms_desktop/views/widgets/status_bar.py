@@ -5,19 +5,32 @@ It is always there and never changes height, so a message neither moves nor cove
 
 from __future__ import annotations
 
-from PySide6.QtCore import QEvent, QSize, Qt
-from PySide6.QtGui import QPainter, QPaintEvent
-from PySide6.QtWidgets import QFrame, QLabel, QSizePolicy, QWidget
+from PySide6.QtCore import QEvent, QPoint, QSize, Qt, Signal
+from PySide6.QtGui import QGuiApplication, QPainter, QPaintEvent, QResizeEvent
+from PySide6.QtWidgets import QAbstractButton, QFrame, QLabel, QPlainTextEdit, QSizePolicy, QWidget
 
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.common import Banner, hbox, label, plain_tooltip, wrap_layout
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    button,
+    hbox,
+    label,
+    named,
+    plain_tooltip,
+    wrap_layout,
+)
 from lms_desktop.views.widgets.icons import IconLabel
 
 MESSAGE_HEIGHT = 32  # pixels, for two lines
+MIN_TEXT_WIDTH = 70  # pixels, so that a long message cannot squeeze out a short one
+DETAILS_SIZE = QSize(560, 220)
 
 
 class TwoLineLabel(QLabel):
     """Wraps its text onto two lines and elides the rest. The tooltip has the whole text."""
+
+    lines_changed = Signal()
 
     def __init__(self) -> None:
         super().__init__()
@@ -28,7 +41,20 @@ class TwoLineLabel(QLabel):
         return QSize(self.fontMetrics().horizontalAdvance(self.text()) + 2, MESSAGE_HEIGHT)
 
     def minimumSizeHint(self) -> QSize:
-        return QSize(0, MESSAGE_HEIGHT)
+        return QSize(min(self.sizeHint().width(), MIN_TEXT_WIDTH), MESSAGE_HEIGHT)
+
+    def setText(self, text: str) -> None:
+        super().setText(text)
+        self.lines_changed.emit()
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        self.lines_changed.emit()
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether some of the text is elided."""
+        return " ".join(self.lines()).split() != self.text().split()
 
     def lines(self) -> list[str]:
         """Return the one or two lines that fit."""
@@ -52,12 +78,49 @@ class TwoLineLabel(QLabel):
 
 
 class StatusMessage(Banner):
-    """A banner that fits in the status bar."""
+    """A banner that fits in the status bar. While its text is cut off, Details opens all of it."""
 
     MARGINS = (12, 0, 8, 0)
+    NAME = "status"
+    """The prefix of its widgets' object names."""
+
+    def __init__(self, text: str = "", tone: str = "accent", action: QAbstractButton | None = None) -> None:
+        super().__init__(text, tone, action)
+        self._details = button(_("Details"), f"{self.NAME}.details", kind="link", on_click=self.show_details)
+        self.layout().addWidget(self._details)
+        self._details.hide()
+        self._label.lines_changed.connect(lambda: self._details.setVisible(self.has_details()))
 
     def _create_label(self) -> QLabel:
-        return TwoLineLabel()
+        self._label = TwoLineLabel()
+        return self._label
+
+    def has_details(self) -> bool:
+        """Return whether to offer `show_details`."""
+        return self._label.is_cut_off
+
+    def details_text(self) -> str:
+        """Return the whole message."""
+        return self.text()
+
+    def show_details(self) -> None:
+        """Open the whole message above the bar, with a button that copies it."""
+        text = self.details_text()
+        view = named(QPlainTextEdit(), f"{self.NAME}.details_text", _("Details"))
+        view.setPlainText(text)
+        view.setReadOnly(True)
+        clipboard = QGuiApplication.clipboard()
+        copy = button(_("Copy"), f"{self.NAME}.copy", on_click=lambda: clipboard.setText(text))
+        popup = Card(view, hbox(None, copy), padding=12, role="popover")
+        popup.setParent(self, Qt.WindowType.Popup)
+        popup.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+        popup.resize(DETAILS_SIZE)
+        window = self.window()
+        corner = self.mapTo(window, QPoint(0, -DETAILS_SIZE.height()))
+        corner.setX(min(corner.x(), window.width() - DETAILS_SIZE.width()))
+        popup.move(window.mapToGlobal(corner))
+        popup.show()
+        view.setFocus()
 
 
 class StatusBar(QFrame):

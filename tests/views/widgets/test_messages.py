@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QGuiApplication
+from PySide6.QtGui import QAccessible, QGuiApplication
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPlainTextEdit, QPushButton, QSizePolicy, QWidget
 
@@ -14,6 +14,7 @@ from lms_desktop.client.errors import (
     NodeUnreachableError,
     SignedOutError,
 )
+from lms_desktop.views.widgets import screen_reader
 from lms_desktop.views.widgets.common import button, vbox
 from lms_desktop.views.widgets.notifications import (
     MAX_HISTORY,
@@ -23,7 +24,7 @@ from lms_desktop.views.widgets.notifications import (
     ToastArea,
     describe_error,
 )
-from lms_desktop.views.widgets.status_bar import TwoLineLabel
+from lms_desktop.views.widgets.status_bar import StatusBar, StatusMessage, TwoLineLabel
 from lms_desktop.views.widgets.tasks import TaskScope
 from tests.views.accessibility import find_clipped_widgets, find_label_problems, find_mnemonic_clashes
 from tests.views.barrier import wait_for_layout
@@ -219,3 +220,34 @@ def test_technical_details_are_separate_from_message() -> None:
     message = describe_error(ZeroDivisionError("division by zero"))
     assert "ZeroDivisionError" in message.details
     assert "ZeroDivisionError" not in message.text
+
+
+def test_an_error_that_was_covered_at_once_is_spoken_when_it_returns(
+    window: QWidget, run: Runner, monkeypatch
+) -> None:
+    spoken = []
+    monkeypatch.setattr(QAccessible, "isActive", lambda: True)
+    monkeypatch.setattr(
+        screen_reader, "_speak", lambda source, text: spoken.append(source.isVisible() and text)
+    )
+    window.route.error(InvalidInputError("Not posted."))
+    window.route.success("Saved")
+    run.until(lambda: len(spoken) == 2)
+    find(window, "toast.close").click()
+    run.until(lambda: "Not posted." in spoken, timeout_s=3)
+
+
+def test_any_message_that_is_cut_off_can_be_read_in_full(window: QWidget, run: Runner) -> None:
+    condition = StatusMessage()
+    window.layout().addWidget(StatusBar(QWidget(), condition))
+    text = "Turn on the storage computers in room 12. " * 20
+    for show, name in ((window.route.info, "toast"), (condition.set_message, "status")):
+        show("Short")
+        run(wait_for_layout())
+        assert not any(link.isVisible() for link in window.findChildren(QPushButton, f"{name}.details"))
+        show(text)
+        run(wait_for_layout())
+        find(window, f"{name}.details").click()
+        view = find(window, f"{name}.details_text")
+        assert view.toPlainText() == text
+        view.window().close()
