@@ -22,7 +22,12 @@ from lms_desktop.client.courses.drafts import (
 )
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
-from lms_desktop.client.courses.versions import get_stored_files, list_revisions, send_edit
+from lms_desktop.client.courses.versions import (
+    find_queued_revision,
+    get_stored_files,
+    list_revisions,
+    send_edit,
+)
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
@@ -333,8 +338,21 @@ async def add_material(
     return await publish(session, course=course, content=content, files=files, on_progress=on_progress)
 
 
+async def get_material_to_edit(session: Session, material: int) -> MaterialRow:
+    """Like `get_material`, with the content of the user's last edit if that still waits in the outbox."""
+    queued = await find_queued_revision(session, material, Material)
+    row = await get_material(session, material)
+    return row if queued is None else replace(row, content=queued[1])
+
+
 async def edit_material(
-    session: Session, *, material: int, replaces: int, content: Material, paths: Sequence[Path] = ()
+    session: Session,
+    *,
+    material: int,
+    replaces: int,
+    content: Material,
+    paths: Sequence[Path] = (),
+    previous: Material | None = None,
 ) -> WriteResult:
     """Save a new revision of a material.
 
@@ -343,6 +361,7 @@ async def edit_material(
     Args:
         replaces: The revision that the edit is based on.
         paths: If not empty, these files replace the attachments.
+        previous: What the form started from. See `send_edit`.
 
     Raises:
         EditConflictError: Someone else edited the material first.
@@ -355,7 +374,7 @@ async def edit_material(
             return await withhold(session, row, content, await validate_files(paths))
     if paths:
         content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
-    return await send_edit(session, partial(MaterialEdit, material), material, replaces, content)
+    return await send_edit(session, partial(MaterialEdit, material), material, replaces, content, previous)
 
 
 async def archive_material(session: Session, *, material: int, archived: bool = True) -> WriteResult:

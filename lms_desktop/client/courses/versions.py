@@ -44,6 +44,11 @@ def merge_edit(base: C, edited: C, current: C) -> C:
     return replace(current, **changed)
 
 
+async def find_queued_revision(session: Session, item_id: int, content_type: type[C]) -> tuple[int, C] | None:
+    """Return the ID and content of the user's last edit of an item, if it is still in the outbox."""
+    return await find_queued_edit(session, f"revision/{item_id}", content_type)
+
+
 async def send_edit(
     session: Session,
     build_command: Callable[[int, C], Command],
@@ -66,7 +71,7 @@ async def send_edit(
     Raises:
         EditConflictError: Someone else edited the item first. A retry applies the changes to their revision.
     """
-    queued = await find_queued_edit(session, f"revision/{item_id}", type(content))
+    queued = await find_queued_revision(session, item_id, type(content))
     uncommitted = await session.uncommitted_ids()
     revisions = {row.revision: row.content for row in await list_revisions(session, type(content), item_id)}
     replaces, newer = session.edits.get(base_revision, queued or (base_revision, content))

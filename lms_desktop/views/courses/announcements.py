@@ -153,9 +153,8 @@ class AnnouncementDialog(PublishDialog):
         elif not isinstance(old, AnnouncementRow):
             sent = await api.publish(session, course=0, content=content)
             undo_message = _("“{title}” unpublished").format(title=title)
-            notify_published(
-                self.context, title, lambda: api.withdraw(session, announcement=sent.record_id), undo_message
-            )
+            withdraw = partial(api.withdraw, session, announcement=sent.record_id)
+            notify_published(self.context, title, withdraw, undo_message, is_pending=sent.is_pending)
         else:
             await api.edit(session, announcement=old.announcement, replaces=old.revision, content=content)
 

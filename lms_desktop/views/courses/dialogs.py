@@ -631,9 +631,9 @@ class CopyCourseDialog(FormDialog):
             on_progress=self._on_progress,
         )
         if failures:
-            name, reason = failures[0]
             text = ngettext("{n} item could not be copied.", "{n} items could not be copied.", len(failures))
-            self.messages.warning(text.format(n=len(failures)), hint=f"{name}: {reason}")
+            reasons = "\n".join(f"{name}: {reason}" for name, reason in failures)
+            self.messages.warning(text.format(n=len(failures)), hint=reasons)
         else:
             self.messages.success(_("Course copied"))
 

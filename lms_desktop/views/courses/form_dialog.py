@@ -214,10 +214,27 @@ class FilesField(QWidget):
         self.add_paths(dropped_paths(event))
 
 
+def notify_pending(context: PageContext) -> None:
+    """Say that a change is still in the outbox, so that nobody else has it."""
+    context.messages.info(_("Saved on this computer. It will sync when the school network is available."))
+
+
 def notify_published(
-    context: PageContext, title: str, unpublish: Callable[[], Coroutine[Any, Any, Any]], undo_message: str
+    context: PageContext,
+    title: str,
+    unpublish: Callable[[], Coroutine[Any, Any, Any]],
+    undo_message: str,
+    *,
+    is_pending: bool,
 ) -> None:
-    """Confirm publication with an Undo action that runs `unpublish` and shows `undo_message`."""
+    """Confirm publication with an Undo action that runs `unpublish` and shows `undo_message`.
+
+    Args:
+        is_pending: The write has not committed, so there is nothing to confirm or undo yet.
+    """
+    if is_pending:
+        notify_pending(context)
+        return
     messages = context.messages
 
     async def undo() -> None:

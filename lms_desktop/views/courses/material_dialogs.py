@@ -34,7 +34,12 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow, Solutions
 from lms_desktop.text.subtitles import is_subtitle
-from lms_desktop.views.courses.form_dialog import FilesField, format_unpublished_message, notify_published
+from lms_desktop.views.courses.form_dialog import (
+    FilesField,
+    format_unpublished_message,
+    notify_pending,
+    notify_published,
+)
 from lms_desktop.views.courses.publishing import PublishDialog, Publisher, format_release_warning
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -327,7 +332,8 @@ class MaterialFilesDialog(PublishDialog):
                 content = (await courses_api.get_material(session, number)).content
                 await drafts_api.unpublish(session, course=self.course, item_id=number, content=content)
 
-        notify_published(self.context, titles, unpublish, format_unpublished_message(titles))
+        undo_message = format_unpublished_message(titles)
+        notify_published(self.context, titles, unpublish, undo_message, is_pending=bool(batch.pending_count))
 
 
 class EditFilesDialog(PublishDialog):
@@ -434,14 +440,17 @@ async def save_material(
         paths: If not empty, these files replace the attachments.
     """
     if isinstance(old, MaterialRow):
-        await courses_api.edit_material(
+        sent = await courses_api.edit_material(
             publisher.context.session,
             material=old.material,
             replaces=old.revision,
             content=content,
             paths=paths,
+            previous=old.content,
         )
-        if publisher.release_warning:
+        if sent.is_pending:
+            notify_pending(publisher.context)
+        elif publisher.release_warning:
             publisher.context.messages.warning(
                 _("“{title}” saved as a draft").format(title=content.title),
                 hint=_("The published version is archived. Students may already have read it."),

@@ -27,6 +27,7 @@ from lms_desktop.views.courses.form_dialog import (
     format_publish_label,
     format_save_label,
     format_unpublished_message,
+    notify_pending,
     notify_published,
 )
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
@@ -182,7 +183,8 @@ class Publisher:
             QTimer.singleShot(0, post)  # once the form has closed
         elif not self.is_saving_draft:
             undo = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
-            notify_published(self.context, title, undo, format_unpublished_message(title))
+            undo_message = format_unpublished_message(title)
+            notify_published(self.context, title, undo, undo_message, is_pending=sent.is_pending)
         else:
             await notify_drafted(self.context, course, sent, title, self.publish_at)
 
@@ -288,8 +290,10 @@ def format_release_warning(deadline: int | None, zone: str) -> str:
 async def notify_drafted(
     context: PageContext, course: int, sent: WriteResult, title: str, publish_at: int | None
 ) -> None:
-    """Say that a draft was saved or scheduled, or that it conflicts with a colleague's edit."""
-    if await api.is_conflicting(context.session, course=course, draft=sent.record_id):
+    """Say that a draft was saved or scheduled, waits to sync, or conflicts with a colleague's edit."""
+    if sent.is_pending:
+        notify_pending(context)
+    elif await api.is_conflicting(context.session, course=course, draft=sent.record_id):
         context.messages.warning(
             _("“{title}” was changed, published or deleted while you were editing.").format(title=title),
             hint=_("Your changes were saved as a separate draft. Check it on the course page."),

@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from functools import partial
 from typing import Any
 
-from PySide6.QtWidgets import QMenu
+from PySide6.QtWidgets import QMenu, QProgressBar
 
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.courses.plan import PlanItem, load_plan
@@ -17,6 +17,35 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.plan.actions import PlanActions
 from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.widgets.common import label, named
+from lms_desktop.views.widgets.dialogs import Dialog
+
+
+class DuplicateDialog(Dialog):
+    """Shows that a duplicate is under way, which can take minutes behind an upload, and then opens it."""
+
+    def __init__(self, page: Page, work: Coursework) -> None:
+        super().__init__(page, "duplicate", _("Duplicate"), _("&Try again"), page.messages, width=440)
+        self._context = page.context
+        self._work = work
+        self._plan_id = 0
+        self._progress = named(QProgressBar(textVisible=False), "duplicate.progress", _("Progress"))
+        text = _("Duplicating “{title}” ...").format(title=work.content.title)
+        self.add(label(text, wrap=True), self._progress)
+        self.on_submit = self._duplicate
+        self.accepted.connect(self._open_copy)
+
+    async def _duplicate(self) -> None:
+        work = self._work
+        self._progress.setRange(0, 0)
+        self._plan_id = await duplicate(self._context.session, course=work.course, item=work.plan_id)
+
+    def show_error(self, error: Exception) -> bool:
+        self._progress.setRange(0, 1)  # stops its animation
+        return super().show_error(error)
+
+    def _open_copy(self) -> None:
+        self._context.navigate(Route("coursework", self._work.course, _("Draft"), self._plan_id))
 
 
 class CourseworkActions:
@@ -84,8 +113,9 @@ class CourseworkActions:
         self._page.messages.success(text.format(title=row.content.title))
 
     async def _duplicate(self) -> None:
-        plan_id = await duplicate(self._session, course=self._work.course, item=self._work.plan_id)
-        self._page.context.navigate(Route("coursework", self._work.course, _("Draft"), plan_id))
+        dialog = DuplicateDialog(self._page, self._work)
+        dialog.open()
+        dialog.submit()
 
     async def _run(self, action: Callable[[PlanActions, Sequence[PlanItem]], Awaitable[None]]) -> None:
         page = self._page

@@ -68,15 +68,17 @@ class AssignmentEditor(CourseworkEditor):
         self.details.grading.currentIndexChanged.connect(self._follow_points)
         self._settings.type_changed.connect(self._update_tabs)
         if Tab.TESTS in self._parts:
-            self._autosaves[self._parts[Tab.TESTS]].restored.connect(self._show_restored_tests)
+            self._autosaves[self._parts[Tab.TESTS]].changed.connect(self._keep_edited_tests)
         self._follow_points()
 
     async def _load_grades(self, rubric: RubricForm) -> None:
         rubric.show_effects_on(await load_grading_list(self.session, assignment=self.work.record))
 
-    def _show_restored_tests(self) -> None:
-        self._has_tests = True
-        self._update_tabs()
+    def _keep_edited_tests(self) -> None:
+        """A hidden tab is not saved, so tests that were typed or restored stay in view."""
+        if not self._has_tests and self.is_edited(self._parts[Tab.TESTS]):
+            self._has_tests = True
+            self._update_tabs()
 
     def _update_tabs(self) -> None:
         applies = {
@@ -143,7 +145,8 @@ class AssignmentEditor(CourseworkEditor):
             await notify_drafted(self.context, course, sent, content.title, publish_at)
         else:
             undo = partial(drafts.undo_publish, session, course=course, sent=sent, kind=Assignment)
-            notify_published(self.context, content.title, undo, format_unpublished_message(content.title))
+            undo_message = format_unpublished_message(content.title)
+            notify_published(self.context, content.title, undo, undo_message, is_pending=sent.is_pending)
 
     async def _create_draft(self, content: Assignment) -> None:
         """Give the rubric, tests and selection something to belong to before students can see it."""

@@ -107,7 +107,7 @@ class PlanActions:
         if item.record and item.is_heading:
             old = await get_section(self._session, course=self._course, section=item.record)
         elif item.record:
-            old = await courses_api.get_material(self._session, item.record)
+            old = await courses_api.get_material_to_edit(self._session, item.record)
         if old is not None:
             self._open_dialog(_DIALOGS[item.kind], Placement(), old)
 

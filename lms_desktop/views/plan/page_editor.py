@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from msgspec.structs import replace
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.courses.course import get_material
+from lms_desktop.client.courses.course import get_material_to_edit
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
@@ -24,6 +26,7 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     ScrollPage,
     button,
+    clear_layout,
     divider,
     hbox,
     label,
@@ -40,12 +43,14 @@ FORM_NAME = "page_dialog"
 """Autosaves are stored by object name. This one lets the editor restore what was typed in release 0.1.0."""
 OPTIONS_WIDTH = 280  # pixels
 
+StoredPage = MaterialRow | Draft[Material]
+
 
 class PageEditor(Page):
     """Creates or edits a page, and returns to the previous screen once it is saved.
 
     `route.key` is the course. `route.item` is the plan ID for "edit_page", or a `Placement` for "new_page".
-    The form never reloads, so that saving detects what a colleague has changed meanwhile.
+    The form does not reload by itself, so that saving detects what a colleague has changed meanwhile.
     """
 
     shortcut_help = ((N_("Ctrl+Enter"), N_("Save or publish")),)
@@ -53,32 +58,39 @@ class PageEditor(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._route = route
+        self._is_new = route.name == "new_page"
+        self._is_closed = False
         self.course_id = route.key
+        self._body = vbox()
+        self.set_content(wrap_layout(self._body))
 
     async def load(self) -> None:
-        if not self.is_loaded:
-            self._build(await self._find())
+        if self.is_loaded:
+            return
+        old = await self._find()
+        if old is None and not self._is_new:
+            raise InvalidInputError(
+                _("This item is not available."), hint=_("It was deleted, or is still syncing.")
+            )
+        self._build(old)
+        for keys in ("Ctrl+Return", "Ctrl+Enter"):
+            shortcut(self, keys, lambda: self.submit_button.click())
 
-    async def _find(self) -> MaterialRow | Draft[Material] | None:
-        if self._route.name == "new_page":
+    async def _find(self) -> StoredPage | None:
+        if self._is_new:
             return None
         item = (await load_plan(self.session, self._route.key)).find(self._route.item)
         if item is not None and item.record:
-            return await get_material(self.session, item.record)
-        if item is not None and isinstance(item.draft, Draft):
-            return item.draft
-        raise InvalidInputError(
-            _("This item is not available."), hint=_("It was deleted, or is still syncing.")
-        )
+            return await get_material_to_edit(self.session, item.record)
+        return item.draft if item is not None and isinstance(item.draft, Draft) else None
 
-    def _build(self, old: MaterialRow | Draft[Material] | None) -> None:
+    def _build(self, old: StoredPage | None) -> None:
+        clear_layout(self._body)
         self._old = old
         self._initial = old.content if old else Material("")
         self.submit_button = button("", f"{FORM_NAME}.ok", kind="primary", tooltip=_("Or press Ctrl+Enter"))
         self.publisher = Publisher(self, FORM_NAME, self._route.key, old)
         self.submit_button.clicked.connect(self.publisher.submit)
-        for keys in ("Ctrl+Return", "Ctrl+Enter"):
-            shortcut(self, keys, self.submit_button.click)
         if isinstance(self._route.item, Placement):
             self.publisher.place = self._route.item
         self._form = self._build_form()
@@ -89,11 +101,22 @@ class PageEditor(Page):
         buttons = wrap_layout(FlowLayout(self._cancel, *self.publisher.buttons, self.submit_button))
         bar = hbox(self._status, buttons, stretch=0)
         content = vbox(self._form, self._notices, divider(), bar, margins=(24, 16, 24, 12), stretch=0)
-        self.set_content(wrap_layout(content))
-        self._autosave = FormAutosave(self._form, self.context, self.publisher.autosave_key)
+        self._body.addWidget(wrap_layout(content))
+        self._autosave = self._create_autosave()
         self._autosave.changed.connect(self._update_bar)
         self._autosave.restored.connect(lambda: self._notices.addWidget(self._autosave.restored_banner()))
         QTimer.singleShot(0, self, (self.text if old else self.title).setFocus)
+
+    def _create_autosave(self) -> FormAutosave:
+        """Name it by the plan ID, because a page gets a new ID whenever it is drafted or published."""
+        key = self.publisher.autosave_key
+        return FormAutosave(
+            self._form,
+            self.context,
+            key if self._is_new else f"{self.course_id}/{self._route.item}",
+            earlier_name="" if self._is_new else key,
+            loading=self.tasks.running,
+        )
 
     def _build_form(self) -> QWidget:
         initial = self._initial
@@ -131,8 +154,8 @@ class PageEditor(Page):
         context.go_back()
 
     def show_error(self, error: Exception) -> bool:
-        """Show a `UserFacingError` above the buttons and return True. Return False for any other error."""
-        if not isinstance(error, UserFacingError):
+        """Show a `UserFacingError` above the buttons, unless the page has closed. Return whether it did."""
+        if self._is_closed or not isinstance(error, UserFacingError):
             return False
         message = describe_error(error)
         self.error_banner.set_message(f"{message.text} {message.hint}".strip())
@@ -159,15 +182,47 @@ class PageEditor(Page):
         return replace(self._initial, title=title, text=text, solutions=self.solutions.value)
 
     async def _save(self, content: Material) -> None:
-        self._form.setEnabled(False)  # what is typed from now on would be lost
+        self._set_saving(True)
         try:
-            await save_material(self.publisher, self._old, content)
+            current = await self._find()
+            if current is not None and _get_id(current) != _get_id(self._old):
+                self._rebuild(current)
+                return
+            # Leaving the page cannot take a write back, so its autosave must still be deleted.
+            writing = self.context.run_in_background(self._write(content), on_error=self.show_error)
+            is_saved = await asyncio.shield(writing)
         finally:
             if isValid(self):
-                self._form.setEnabled(True)
+                self._set_saving(False)
+        if is_saved:
+            self.context.go_back()
+
+    async def _write(self, content: Material) -> bool:
+        await save_material(self.publisher, self._old, content)
         self._autosave.clear()
-        self.context.go_back()
+        return True
+
+    def _set_saving(self, is_saving: bool) -> None:
+        """What is typed during a save would be lost, and it is too late to discard."""
+        self._form.setEnabled(not is_saving)
+        self._cancel.setEnabled(not is_saving)
+
+    def _rebuild(self, current: StoredPage) -> None:
+        """Show the page's new state. The autosave puts the input on top of it."""
+        self._autosave.stop()
+        self._build(current)
+        self.messages.warning(
+            _("Not saved yet, because this item changed while you were editing."),
+            hint=_("The form now shows the latest version with your changes. Check it and save again."),
+        )
 
     def on_leave(self) -> None:
+        self._is_closed = True
         if self.is_loaded:
             self._autosave.stop()
+
+
+def _get_id(page: StoredPage | None) -> int | None:
+    if isinstance(page, MaterialRow):
+        return page.material
+    return None if page is None else page.number

@@ -1,5 +1,6 @@
 """The staff page and the student's page of an assignment or quiz."""
 
+import asyncio
 from pathlib import Path
 from unittest.mock import patch
 
@@ -16,6 +17,7 @@ from lms_desktop.client.bulk_publishing import delete_draft
 from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.coursework import posting
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import format_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
@@ -348,3 +350,40 @@ def test_the_header_of_a_draft_says_when_it_opens(omar: Actor) -> None:
     sent = omar.run(drafts.save_draft(staff, course=home, content=content))
     omar.window.shell.navigate(Route("coursework", home, "", sent.record_id))
     omar.wait_for_text("·  opens ")
+
+
+def test_typed_tests_stay_in_view_when_the_submission_type_changes(omar: Actor) -> None:
+    lab = omar.run(drafts.publish(omar.window.session, course=first_course(omar), content=LAB)).record_id
+    open_coursework(omar, lab)
+    omar.type("coursework.points", "37")
+    assert "Python tests" not in tab_titles(omar)
+    choose_submission_type(omar, "A Python program")
+    switch_to(omar, Tab.TESTS)
+    omar.type("suite.expected", "42")
+    choose_submission_type(omar, "Files")
+    assert "Python tests" in tab_titles(omar)
+    omar.press("coursework.ok")
+    assert len(omar.page.editor.data.suite.cases) == 1
+
+
+def test_a_slow_duplicate_shows_progress_and_can_be_cancelled(omar: Actor, monkeypatch) -> None:
+    course = first_course(omar)
+    lab = omar.run(drafts.publish(omar.window.session, course=course, content=LAB)).record_id
+    has_synced = asyncio.Event()
+    monkeypatch.setattr(posting, "settle_outbox", lambda _session: has_synced.wait())
+    open_coursework(omar, lab)
+    before = len(omar.run(drafts.list_drafts(omar.window.session, course=course)))
+
+    def start() -> None:
+        omar.find("coursework.more").menu().aboutToShow.emit()
+        omar.choose_menu_item("coursework.more", "coursework.duplicate")
+        omar.wait_for_text("Duplicating")
+        assert omar.dialog("duplicate").isModal(), "a second click must not start another"
+
+    start()
+    omar.press("duplicate.cancel")
+    start()
+    has_synced.set()
+    omar.wait_until_closed("duplicate")
+    assert len(omar.run(drafts.list_drafts(omar.window.session, course=course))) == before + 1
+    assert omar.page.work.content.title == f"{LAB.title} (copy)"
