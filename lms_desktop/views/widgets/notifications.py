@@ -146,6 +146,7 @@ class Toast(StatusMessage):
         close = icon_button("close", "toast.close", _("Dismiss notification"), lambda: on_close(self))
         close.setFixedSize(MESSAGE_HEIGHT, MESSAGE_HEIGHT)
         row.addWidget(close)
+        self._details.setVisible(message.is_problem)
         seconds = LONG_TOAST_DURATION_S if message.action or message.is_problem else TOAST_DURATION_S
         self._timer = QTimer(self, singleShot=True, interval=seconds * 1000)
         self._timer.timeout.connect(lambda: on_close(self))

@@ -89,11 +89,15 @@ class StatusMessage(Banner):
         self._details = button(_("Details"), f"{self.NAME}.details", kind="link", on_click=self.show_details)
         self.layout().addWidget(self._details)
         self._details.hide()
-        self._label.lines_changed.connect(lambda: self._details.setVisible(self.has_details()))
+        # Queued, because a button that is shown while its layout is at work is not given a place.
+        self._label.lines_changed.connect(self._update_details, Qt.ConnectionType.QueuedConnection)
 
     def _create_label(self) -> QLabel:
         self._label = TwoLineLabel()
         return self._label
+
+    def _update_details(self) -> None:
+        self._details.setVisible(self.has_details())
 
     def has_details(self) -> bool:
         """Return whether to offer `show_details`."""

@@ -16,8 +16,11 @@ from lms_desktop.client.batch import offline_error
 from lms_desktop.client.bulk_publishing import delete_draft
 from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.audience import assign_to
+from lms_desktop.client.courses.copier import Copier
+from lms_desktop.client.courses.course import load_course_details
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework import posting
+from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import format_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
@@ -38,6 +41,7 @@ from tests.support.quiz_items import sample_quiz
 from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.course_page import trigger_menu_item
 from tests.views.coursework.pages import (
     choose_submission_type,
     manage,
@@ -387,3 +391,19 @@ def test_a_slow_duplicate_shows_progress_and_can_be_cancelled(omar: Actor, monke
     omar.wait_until_closed("duplicate")
     assert len(omar.run(drafts.list_drafts(omar.window.session, course=course))) == before + 1
     assert omar.page.work.content.title == f"{LAB.title} (copy)"
+
+
+def test_a_course_copy_names_everything_that_it_left_out(omar: Actor, monkeypatch) -> None:
+    async def lack_files(_copier: Copier, _item: object) -> int:
+        raise NodeRequestError("unavailable", "No computer has its files.")
+
+    course = first_course(omar)
+    details = omar.run(load_course_details(omar.window.session, course=course))
+    monkeypatch.setattr(Copier, "add_item", lack_files)
+    omar.window.shell.navigate(Route("course", course))
+    trigger_menu_item(omar, "course.more", "Copy to a new term")
+    omar.press("copy_dialog.ok")
+    omar.press("toast.details")
+    report = omar.find("toast.details_text").toPlainText()
+    assert len(details.materials) > 1
+    assert all(row.content.title in report for row in details.materials)
