@@ -83,7 +83,9 @@ def safe_ones(*machines: MachineInfo) -> list[int]:
         (5, 5, 2, []),
     ],
 )
-def test_only_a_spare_storage_computer_may_go(count: int, voters: int, offline: int, expected) -> None:
+def test_only_a_spare_storage_computer_may_go(
+    count: int, voters: int, offline: int, expected: list[int]
+) -> None:
     storage = [replace(row, online=row.machine >= offline) for row in storage_computers(count, voters)]
     assert safe_ones(*storage) == expected
 
