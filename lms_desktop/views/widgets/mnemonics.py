@@ -13,7 +13,7 @@ class MnemonicStyle(QProxyStyle):
     """The Fusion style, with mnemonics that are underlined on demand. They work either way."""
 
     def __init__(self, app: QApplication) -> None:
-        super().__init__("Fusion")
+        super().__init__("fusion")
         self._is_alt_held = False
         self._watcher = _AltWatcher(self)
         app.focusWindowChanged.connect(self._watcher.watch)
