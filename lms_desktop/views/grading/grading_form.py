@@ -298,9 +298,7 @@ class GradingForm(QWidget):
         self._maximum = student.points
         self._name.set_full_text(student.name)
         self._maximum_label.setText(_("of {points}").format(points=format_points(student.points)))
-        text, tone = release_badge(student)
-        self._state.setText(text)
-        restyle(self._state, tone=tone)
+        self._show_state(student)
         self._submission_label.setText(describe_work(student, self._zone))
         self._merge_scores(student.saved_grade.scores if student.saved_grade else ())
         self._show_request()
@@ -318,6 +316,11 @@ class GradingForm(QWidget):
             else _("Return for resubmission ..."),
         )
         self._update_save_status()
+
+    def _show_state(self, student: GradingRow) -> None:
+        text, tone = release_badge(student)
+        self._state.setText(text)
+        restyle(self._state, tone=tone)
 
     def show_note(self, note: str) -> None:
         """Show the student's submission comment."""
@@ -424,6 +427,7 @@ class GradingForm(QWidget):
         restyle(self.points, invalid=bool(self.error_banner.text()))
         if self._row is not None:
             self.versions.show_grade(self._row, self.value())
+            self._show_state(replace(self._row, autosaved=self.value()))
         self._update_save_status()
         self.edited.emit()
 

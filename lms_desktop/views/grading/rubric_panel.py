@@ -1,4 +1,8 @@
-"""The rubric in the grading form. One criterion is open at a time, and the number keys apply its items."""
+"""The rubric in the grading form.
+
+Every item is always shown, and only the keyboard scrolls to a criterion, so a click moves nothing. The number
+keys apply the items of the current criterion.
+"""
 
 from __future__ import annotations
 
@@ -24,16 +28,15 @@ from lms_desktop.i18n import _
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.widgets.common import (
     Banner,
-    ElidedLabel,
     RowButton,
     clear_layout,
     hbox,
     label,
     named,
+    reserve_space,
     scroll_into_view,
     set_visible,
     vbox,
-    wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import line_edit
 
@@ -44,18 +47,20 @@ class _ItemButton(RowButton):
     """An item with its key, and a tick while it is applied."""
 
     def __init__(self, object_name: str, number: int, text: str, points: str) -> None:
-        key = label(str(number) if number <= MAX_KEY else "", "muted")
-        tick = label("", "strong")
+        key = reserve_space(label(str(number) if number <= MAX_KEY else "", "muted"))
+        tick = reserve_space(label("✓", "strong"))
         row = hbox(
             key, label(text, wrap=True), tick, label(points, "strong"), margins=(10, 4, 8, 4), stretch=1
         )
         super().__init__(object_name, f"{text} {points}".strip(), row)
         self.setCheckable(True)
-        self.toggled.connect(lambda is_applied: tick.setText("✓" if is_applied else ""))
+        self.key = key
+        tick.hide()
+        self.toggled.connect(tick.setVisible)
 
 
 class _CriterionSection(QWidget):
-    """A criterion's heading and, while it is open, its items. Emits `selected(RubricSelection or None)`."""
+    """A criterion's heading and items. Emits `selected(RubricSelection or None)`."""
 
     selected = Signal(object)
 
@@ -68,7 +73,7 @@ class _CriterionSection(QWidget):
         title = hbox(
             label(replace_tex(criterion.title), "strong", wrap=True),
             self._score,
-            margins=(4, 5, 8, 5),
+            margins=(4, 4, 8, 4),
             stretch=0,
         )
         self.heading = RowButton(name, criterion.title, title)
@@ -91,16 +96,14 @@ class _CriterionSection(QWidget):
         self._points.setPlaceholderText(_("Points"))
         self._points.textEdited.connect(self._on_points)
         set_visible(self._points, criterion.kind is CriterionKind.POINTS)
-        self.body = wrap_layout(vbox(*self._buttons.values(), self._points, self._comment, gap=2))
-        self._applied = ElidedLabel("", "small")
         self.setLayout(
-            vbox(self.heading, self._notice, hbox(self._applied, margins=(10, 0, 0, 0)), self.body, gap=2)
+            vbox(self.heading, self._notice, *self._buttons.values(), self._points, self._comment, gap=0)
         )
 
-    def set_open(self, is_open: bool) -> None:
-        """Show all items, or only name the applied ones."""
-        self.body.setVisible(is_open)
-        self._applied.setVisible(not is_open and bool(self._selection and self._selection.items))
+    def set_current(self, is_current: bool) -> None:
+        """Show the items' number keys only while they work."""
+        for item_button in self._buttons.values():
+            item_button.key.setVisible(is_current)
 
     def press(self, number: int) -> None:
         """Toggle the item with this key, or start typing points."""
@@ -144,8 +147,6 @@ class _CriterionSection(QWidget):
             item_button.setChecked(
                 criterion.items[number - 1] in chosen if number else selection == RubricSelection()
             )
-        self._applied.set_full_text(", ".join(replace_tex(item.text) for item in chosen))
-        self.set_open(not self.body.isHidden())
         self._comment.setText(selection.comment if selection else "")
         self._comment.setVisible(bool(self._comment.text()))
         notice = ""
@@ -179,7 +180,7 @@ class RubricPanel(QWidget):
         text = _("Grade one criterion at a time")
         self._single = named(QCheckBox(text), "grading.one_criterion", text)
         self._single.toggled.connect(self._on_scope_toggled)
-        self.setLayout(vbox(self._criteria, self._single, gap=4))
+        self.setLayout(vbox(self._criteria, self._single, gap=0))
         self.hide()
 
     @property
@@ -196,16 +197,15 @@ class RubricPanel(QWidget):
             _CriterionSection(criterion, number) for number, criterion in enumerate(criteria, 1)
         ]
         for index, section in enumerate(self._sections):
-            section.heading.clicked.connect(
-                lambda _checked=False, index=index: self.step(index - self._index)
-            )
-            section.selected.connect(partial(self._on_selected, section.criterion))
+            section.heading.clicked.connect(lambda _checked=False, index=index: self._choose(index))
+            section.selected.connect(partial(self._on_selected, index))
             self._criteria.addWidget(section)
         self._single.raise_()  # `tab_order` follows the order of children
         self._single.setVisible(len(criteria) > 1)
         self.setVisible(rubric is not None)
         self.show_scores(self._assessment.scores)
-        self._open(self._index)
+        self._set_current(self._index)
+        self._reveal_current()
 
     def show_scores(self, scores: Scores) -> None:
         """Display scores without emitting `scored`."""
@@ -214,13 +214,14 @@ class RubricPanel(QWidget):
             section.show_assessment(self._assessment)
 
     def start_student(self, criterion: int | None = None) -> None:
-        """Open a criterion, by default the first ungraded one, unless one is pinned."""
+        """Go to a criterion, by default the first ungraded one, unless one is pinned."""
         if self.pinned_criterion is None:
             ranks = [
                 (shown.id != criterion, self._assessment.score(shown) is not None)
                 for shown in self._assessment.rubric.criteria
             ]
-            self._open(ranks.index(min(ranks)) if ranks else 0)
+            self._set_current(ranks.index(min(ranks)) if ranks else 0)
+            self._reveal_current()
 
     def reverted_to(self, earlier: Scores) -> Scores:
         """Return the scores with this grader's edits since `earlier` undone. Colleagues' edits stay."""
@@ -233,25 +234,35 @@ class RubricPanel(QWidget):
 
     def press(self, number: int) -> None:
         """Handle a number key."""
-        if self._sections:
-            self._sections[self._index].press(number)
+        if not self._sections:
+            return
+        section = self._sections[self._index]
+        section.press(number)
+        if section.criterion.kind is not CriterionKind.POINTS:  # whose field keeps the focus
+            self._reveal_current()
 
     def step(self, offset: int) -> None:
-        """Open a later criterion, or an earlier one if `offset` is negative."""
-        self._open(self._index + offset)
+        """Go to a later criterion, or an earlier one if `offset` is negative."""
+        self._choose(self._index + offset)
+        self._reveal_current()
+
+    def focus_criterion(self) -> None:
+        """Move the focus to the current criterion, where the number keys work."""
+        self._sections[self._index].heading.setFocus()
+
+    def _choose(self, index: int) -> None:
+        self._set_current(index)
         if self.pinned_criterion is not None:
             self.scope_changed.emit()
 
-    def focus_criterion(self) -> None:
-        """Move the focus to the open criterion, where the number keys work."""
-        self._sections[self._index].heading.setFocus()
-
-    def _open(self, index: int) -> None:
+    def _set_current(self, index: int) -> None:
         self._index = max(0, min(index, len(self._sections) - 1))
+        for position, section in enumerate(self._sections):
+            section.set_current(position == self._index)
+
+    def _reveal_current(self) -> None:
         if any(section.isAncestorOf(self.window().focusWidget() or self) for section in self._sections):
             self.focus_criterion()
-        for position, section in enumerate(self._sections):
-            section.set_open(position == self._index)
         QTimer.singleShot(0, self, self._scroll_to_criterion)  # after the layout has changed
 
     def _scroll_to_criterion(self) -> None:
@@ -261,7 +272,9 @@ class RubricPanel(QWidget):
     def _on_scope_toggled(self) -> None:
         self.scope_changed.emit()
 
-    def _on_selected(self, criterion: Criterion, selection: RubricSelection | None) -> None:
+    def _on_selected(self, index: int, selection: RubricSelection | None) -> None:
+        criterion = self._sections[index].criterion
         self.scored.emit(set_score(self._assessment.scores, criterion.id, self._grader, selection))
-        if criterion.kind is CriterionKind.LEVELS and selection and self.pinned_criterion is None:
-            self.step(1)
+        if self.pinned_criterion is None:
+            is_finished = criterion.kind is CriterionKind.LEVELS and bool(selection)
+            self._set_current(index + 1 if is_finished else index)

@@ -5,7 +5,8 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from PySide6.QtCore import QPoint
+from PySide6.QtCore import QPoint, Qt
+from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses import drafts
@@ -18,6 +19,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.common import RowButton
 from tests.client import pdfs
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
@@ -189,6 +191,28 @@ def test_partly_graded_work_is_marked_and_names_the_applied_level(omar: Actor) -
     assert RUBRIC.criteria[0].items[1].text in omar.visible_text(omar.page.form)
     press(omar, "J")
     omar.wait_until(lambda: grading_badge(omar.page.list.rows.rows[0])[0] == "Partly graded")
+
+
+def test_rubric_stays_in_place_while_it_is_clicked_in_any_order(omar: Actor) -> None:
+    omar.window.resize(1366, 768)
+    omar.settle()
+    form = omar.page.form
+    items = [form.findChild(RowButton, f"grading.criterion.{name}") for name in ("2.1", "1.2", "1.1")]
+    places = [item.mapTo(omar.window, QPoint()) for item in items]
+    for item in items:
+        assert item.isVisible()
+        QTest.mouseClick(item, Qt.MouseButton.LeftButton)
+        omar.settle()
+        assert [item.mapTo(omar.window, QPoint()) for item in items] == places
+    assert [item.isChecked() for item in items] == [True, False, True]
+    press(omar, "1")
+    assert not items[0].isChecked(), "the number keys continue after the level that was clicked"
+
+
+def test_a_grade_is_called_a_draft_from_the_first_click(omar: Actor) -> None:
+    assert "Not graded" in omar.visible_text(omar.page.form)
+    omar.press("grading.criterion.1.1", settle=False)
+    assert "Draft" in omar.visible_text(omar.page.form).splitlines()
 
 
 def test_previous_work_disappears_while_the_next_is_decoded(grader: Actor) -> None:
