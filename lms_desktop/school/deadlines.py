@@ -230,7 +230,7 @@ class DueBucket(IntEnum):
 
 
 def due_bucket(due: int, now: int, zone_name: str) -> DueBucket:
-    """Return the dashboard section for a due date. "This week" is the seven days starting today."""
+    """Return the dashboard section for a due date. `THIS_WEEK` is the seven days starting today."""
     if has_passed(due, now):
         return DueBucket.OVERDUE
     days = _days_between(now, due, zone_name)

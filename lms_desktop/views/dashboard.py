@@ -321,7 +321,7 @@ class TeachingDashboard(DashboardPage):
 DUE_GROUP_HEADINGS = {
     DueBucket.OVERDUE: (N_("Overdue"), "danger"),
     DueBucket.TODAY: (N_("Due today"), "warning"),
-    DueBucket.THIS_WEEK: (N_("This week"), "accent"),
+    DueBucket.THIS_WEEK: (N_("Next 7 days"), "accent"),
     DueBucket.UPCOMING: (N_("Upcoming"), ""),
 }
 

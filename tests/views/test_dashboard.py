@@ -40,7 +40,7 @@ def test_overdue_work_is_apart_and_each_row_has_its_course(open_app) -> None:
     omar.settle()
     mia.settle()
     assert card_of(mia, f"dashboard.due.{overdue}") == "Overdue"
-    assert card_of(mia, f"dashboard.due.{coming}") == "This week"
+    assert card_of(mia, f"dashboard.due.{coming}") == "Next 7 days"
     assert card_of(omar, f"dashboard.missing.{overdue}") == "Overdue"
     assert card_of(omar, f"dashboard.grade.{coming}") == "Upcoming"
     assert omar.page.findChild(QWidget, f"dashboard.missing.{coming}") is None

@@ -11,6 +11,7 @@ import pytest
 from lms_desktop.demo.launcher.model_button import ModelCard
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.protocol.models import ModelProgress
 from lms_desktop.tutor.llm import model_store
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -114,6 +115,17 @@ def test_without_a_network_it_says_so_and_can_try_again(
     assert card.button.isEnabled()
     assert "(1.9 GB)" in card.button.text()
     assert not model_jobs()
+
+
+@pytest.mark.parametrize("extra", [0, 4_300_000_000])
+def test_a_download_that_is_larger_than_the_button_said_is_explained(
+    qtbot, run: Runner, stopped_school: DemoSchool, modules: Path, extra: int
+) -> None:
+    hide_add_ons(modules)
+    (modules / "xllamacpp.py").touch()
+    card = show_card(qtbot, run, stopped_school)
+    card._show_progress(card._option, ModelProgress(1, card._option.size + extra))
+    assert ("1.9 GB file is unavailable" in card.text.text()) is bool(extra)
 
 
 def test_without_the_add_on_it_says_how_to_install_it(

@@ -39,9 +39,8 @@ def _size_messages(prepared: api.PreparedSubmission) -> Iterator[tuple[str, str,
         yield *_NEUTRAL, template.format(n=format_integer(count), size=size)
     elif first.pages:
         pages = ngettext("{n} page", "{n} pages", first.pages).format(n=first.pages)
-        yield *_NEUTRAL, _("{name} is a valid PDF").format(name=first.file.name)
-        yield *_NEUTRAL, f"{pages}, {size}"
-        yield *_NEUTRAL, _("Complete and not password-protected")
+        yield *_NEUTRAL, f"{first.file.name}, {pages}, {size}"
+        yield "info", "muted", _("Complete and not password-protected")
     else:
         yield *_NEUTRAL, f"{first.file.name}, {size}"
 

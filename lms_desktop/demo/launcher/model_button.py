@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from typing import Final
 
 from PySide6.QtCore import Qt
@@ -90,7 +91,7 @@ class ModelCard(Card):
         self.bar.setRange(0, 0)
         self.bar.show()
         self._say(_("Preparing the download. The demo keeps working meanwhile."))
-        await self._model.add(option, self._show_progress)
+        await self._model.add(option, partial(self._show_progress, option))
         self._show_offer()
 
     def _on_finished(self, task: asyncio.Task[None]) -> None:
@@ -99,7 +100,7 @@ class ModelCard(Card):
             self._show_offer()
             self._say(_("Cancelled. What was downloaded is kept for the next time."))
 
-    def _show_progress(self, progress: ModelProgress) -> None:
+    def _show_progress(self, option: ModelOption, progress: ModelProgress) -> None:
         if progress.done >= progress.total:
             self.bar.setRange(0, 0)
             self.text.setText(_("Verifying {name} ...").format(name=self._model.source))
@@ -108,9 +109,16 @@ class ModelCard(Card):
         self.bar.setValue(PROGRESS_STEPS * progress.done // progress.total)
         if progress.converting:
             text = _("Converting: {done} of {total}. The demo keeps working meanwhile.")
+        elif progress.total > option.size:
+            text = _(
+                "Downloading: {done} of {total}. The {size} file is unavailable, so this is the larger "
+                "original, which is then converted."
+            )
         else:
             text = _("Downloading: {done} of {total}. The demo keeps working meanwhile.")
-        self.text.setText(text.format(done=format_size(progress.done), total=format_size(progress.total)))
+        done = format_size(progress.done)
+        total = format_size(progress.total)
+        self.text.setText(text.format(done=done, total=total, size=format_size(option.size)))
 
     def _show_offer(self) -> None:
         option = self._option

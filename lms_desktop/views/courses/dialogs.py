@@ -237,9 +237,12 @@ class EnrolDialog(FormDialog):
             )
         self.choices.set_choices(choices)
 
-    def _on_selection_changed(self) -> None:
+    def _count_new_students(self) -> int:
         through_cohorts = self.cohorts.selected_members() & self._available
-        count = len(through_cohorts.union(self.choices.selected_people()))
+        return len(through_cohorts.union(self.choices.selected_people()))
+
+    def _on_selection_changed(self) -> None:
+        count = self._count_new_students()
         self.submit_button.setEnabled(count > 0 or bool(self.cohorts.checked()))
         text = ngettext("&Enrol {n} student", "&Enrol {n} students", count).format(n=count)
         relabel(self.submit_button, text if count else _("&Enrol"))
@@ -251,6 +254,9 @@ class EnrolDialog(FormDialog):
         students = tuple(person for person in self.choices.selected_people() if person not in through_cohorts)
         if students:
             await courses_api.enrol(self.session, course=self._course, students=students)
+        if count := self._count_new_students():
+            text = ngettext("{n} student enrolled", "{n} students enrolled", count)
+            self.messages.success(text.format(n=count))
 
 
 class StaffDialog(FormDialog):

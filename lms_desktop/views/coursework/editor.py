@@ -164,7 +164,7 @@ class CourseworkEditor(QWidget):
         self._stop = button(_("Cancel"), "coursework.stop", on_click=self.tasks.cancel)
         self._discard = button(_("Discard changes"), "coursework.discard", on_click=self._on_discard)
         self._save_draft = button(
-            _("Save draft"), "coursework.save_draft", on_click=lambda: self._submit(as_draft=True)
+            _("Save as draft"), "coursework.save_draft", on_click=lambda: self._submit(as_draft=True)
         )
         self.submit_button = button("", "coursework.ok", kind="primary", on_click=self._submit)
         for keys in ("Ctrl+Return", "Ctrl+Enter"):

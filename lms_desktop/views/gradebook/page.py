@@ -149,7 +149,7 @@ class GradebookPage(Page):
 
     def _show_status(self, text: str) -> None:
         """Show what the page is waiting for or, if `text` is empty, how to enter grades."""
-        self._status.set_full_text(text or _("Type points or EX (exempt), or paste from a spreadsheet."))
+        self._status.set_full_text(text or _("Type or paste points. EX exempts."))
 
     async def load(self) -> None:
         """Show the first screen of grades, and mark every line for loading."""

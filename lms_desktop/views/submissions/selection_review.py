@@ -42,7 +42,10 @@ class SelectionReview(QWidget):
         self._preview_button = button(
             _("Pre&view"), "submission.preview", icon_name="file", on_click=self._preview_file
         )
-        actions = FlowLayout(self.start_over_button, self._preview_button, first_at_left=True)
+        self.add_button = button(_("Add &more ..."), "submission.add", icon_name="plus")
+        actions = FlowLayout(
+            self.start_over_button, self.add_button, self._preview_button, first_at_left=True
+        )
         self.setLayout(
             vbox(self._checks, hbox(self.keep_button, None), self._build_file_list(), actions, gap=10)
         )
@@ -68,7 +71,6 @@ class SelectionReview(QWidget):
         self.files.setTextElideMode(Qt.TextElideMode.ElideLeft)
         self.files.row_selected.connect(lambda _file: self._update_buttons())
         self.files.row_activated.connect(lambda _file: self._preview_file())
-        self.add_button = button(_("Add &more ..."), "submission.add", icon_name="plus")
         self._remove_button = button(
             _("R&emove"), "submission.remove", icon_name="close", on_click=self._remove_selected
         )
@@ -85,7 +87,7 @@ class SelectionReview(QWidget):
             vbox(
                 FlowLayout(self.excluded_button, self._remove_previous_button),
                 self.files,
-                FlowLayout(self.add_button, self._remove_button, self.combine_button),
+                FlowLayout(self._remove_button, self.combine_button),
                 gap=8,
             )
         )

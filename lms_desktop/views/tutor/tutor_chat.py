@@ -433,6 +433,7 @@ class TutorChatPage(Page):
     def ask(self) -> None:
         """Send the typed question. One that cannot be sent still gets the safety check."""
         if self._ask_button.isEnabled() and self.composer.can_send:
+            self.composer.setFocus()  # the Ask button is about to be disabled
             text = self.composer.trimmed_text
             self._autosave.begin_send()
             self._start(text, self.attachment.attached_text)

@@ -4,10 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from PySide6.QtCore import Qt
-from PySide6.QtWidgets import QListWidget, QListWidgetItem
+from PySide6.QtCore import QAbstractItemModel, QEvent, Qt
+from PySide6.QtGui import QMouseEvent
+from PySide6.QtWidgets import QListWidget, QListWidgetItem, QStyledItemDelegate, QStyleOptionViewItem
 
 from lms_desktop.views.widgets.common import named
+from lms_desktop.views.widgets.tables import Index
+
+
+class CheckRowDelegate(QStyledItemDelegate):
+    """Toggles an item when any part of its row is clicked. Qt reacts only to the checkbox itself."""
+
+    def editorEvent(
+        self, event: QEvent, model: QAbstractItemModel, option: QStyleOptionViewItem, index: Index
+    ) -> bool:
+        if not isinstance(event, QMouseEvent) or event.type() != QEvent.Type.MouseButtonRelease:
+            return super().editorEvent(event, model, option, index)
+        if event.button() != Qt.MouseButton.LeftButton or not index.flags() & Qt.ItemFlag.ItemIsEnabled:
+            return False
+        role = Qt.ItemDataRole.CheckStateRole
+        is_checked = Qt.CheckState(index.data(role)) == Qt.CheckState.Checked
+        state = Qt.CheckState.Unchecked if is_checked else Qt.CheckState.Checked
+        return model.setData(index, state.value, role)
 
 
 class CheckList(QListWidget):
@@ -17,6 +35,7 @@ class CheckList(QListWidget):
         super().__init__()
         named(self, object_name, accessible_name)
         self.setWordWrap(True)
+        self.setItemDelegate(CheckRowDelegate(self))
         self._ids: tuple[int, ...] = ()
 
     def set_choices(self, labels: Mapping[int, str], checked: Collection[int]) -> None:

@@ -211,11 +211,11 @@ class Dialog(QDialog):
         self._needs_explicit_submit = bool(risk)
         self.submit_button.setDefault(not self._needs_explicit_submit)
         self.cancel_button = button(_("Cancel"), f"{object_name}.cancel", on_click=self.reject)
-        hint = [label(_("Or press Ctrl+Enter"), "small")] if self._needs_explicit_submit else []
-        if hint:
+        if self._needs_explicit_submit:
+            self.submit_button.setToolTip(_("Or press Ctrl+Enter"))
             for keys in ("Ctrl+Return", "Ctrl+Enter"):
                 shortcut(self, keys, self.submit_button.click)
-        self.footer = hbox(*hint, None, self.cancel_button, self.submit_button)
+        self.footer = hbox(None, self.cancel_button, self.submit_button)
         self.header = hbox(self._title_label, stretch=0)
         self._messages = _MessageArea()
         self._messages.box.setContentsMargins(0, GAP, 0, 0)

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client.files.name_matching import LineMatch, PersonMatcher
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.widgets.check_list import CheckRowDelegate
 from lms_desktop.views.widgets.common import button, hbox, label, named, vbox
 
 PERSON_ROLE = Qt.ItemDataRole.UserRole
@@ -60,12 +61,14 @@ class PeoplePicker(QWidget):
         self.search.textChanged.connect(self._filter)
         self.list = named(QListWidget(), f"{object_name}.list", accessible_name)
         self.list.setMinimumHeight(120)
+        self.list.setItemDelegate(CheckRowDelegate(self.list))
         self.list.itemChanged.connect(lambda _item: self._on_selection_changed())
         self._candidates_heading = label(
             _("These lines have no single match. Select the right person for each."), "strong", wrap=True
         )
         self.candidates = named(QListWidget(), f"{object_name}.asked", _("Possible matches"))
         self.candidates.setMinimumHeight(120)
+        self.candidates.setItemDelegate(CheckRowDelegate(self.candidates))
         self.candidates.itemChanged.connect(self._on_candidate_toggled)
         self._status = label("", "muted", wrap=True)
         self.select_all = button(
@@ -208,7 +211,7 @@ class PeoplePicker(QWidget):
 
     def _on_selection_changed(self) -> None:
         count = len(self.selected_people())
-        selected = ngettext("{n} selected", "{n} selected", count).format(n=count)
+        selected = ngettext("{n} selected", "{n} selected", count).format(n=count) if count else ""
         self._status.setText(
             selected if any(choice.enabled for choice in self._choices) else self._empty_text
         )

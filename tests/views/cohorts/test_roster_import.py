@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
 
 from lms_desktop.client.cohorts.cohorts import link_cohort
 from lms_desktop.client.courses.course import create_course, list_courses, unenrol
@@ -120,12 +121,15 @@ def test_enrol_finds_a_class_by_name_and_enrols_it(open_app) -> None:
     for search, is_hidden in (("11z", True), (cohort.title.lower(), False)):
         omar.type("enrol_dialog.search", search)
         assert classes.isRowHidden(0) is is_hidden
-    classes.item(0).setCheckState(Qt.CheckState.Checked)
+    name = classes.visualItemRect(classes.item(0)).center()
+    QTest.mouseClick(classes.viewport(), Qt.MouseButton.LeftButton, pos=name)
     omar.dialog("enrol_dialog").reject()
 
     omar.press("course.setup.enrol")
     assert omar.find("enrol_dialog.ok").text() == f"&Enrol {len(cohort.members)} students"
+    assert "0 selected" not in omar.visible_text(omar.dialog("enrol_dialog"))
     omar.press("enrol_dialog.ok")
+    omar.wait_for_text(f"{len(cohort.members)} students enrolled")
     enrolled = {row.person for row in omar.run(session.query(list_members, course)) if not row.staff}
     assert enrolled == set(cohort.members)
     assert course in omar.run(session.query(list_cohorts))[0].courses

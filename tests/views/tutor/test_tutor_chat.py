@@ -60,6 +60,17 @@ def show_exchange(actor: Actor, state: ExchangeState) -> ExchangeCard:
     return card
 
 
+def test_a_follow_up_can_be_typed_after_clicking_ask(mia: Actor) -> None:
+    page = mia.freeze_page()
+    page.show_tutor_state(READY)
+    mia.type("ask.question", "What is a loop?")
+    ask = mia.find("ask.send")
+    ask.setFocus()
+    ask.click()
+    mia.settle()
+    assert mia.window.focusWidget() is page.composer
+
+
 INDEXING_TIMEOUT_S = 90.0  # Indexing takes about 10 s on an idle machine.
 
 

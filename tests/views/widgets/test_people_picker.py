@@ -1,7 +1,7 @@
 """Selecting people by search, in bulk, or from a pasted list of usernames or names."""
 
 import pytest
-from PySide6.QtCore import Qt
+from PySide6.QtCore import QPoint, Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
@@ -34,6 +34,15 @@ def test_select_all_skips_filtered_and_disabled_items(people: PeoplePicker) -> N
     people.search.clear()
     people.select_all.click()
     assert people.selected_people() == (1, 2, 3, 4, 5)
+
+
+@pytest.mark.parametrize("x", [20, 100], ids=["checkbox", "name"])
+def test_a_click_anywhere_on_an_enabled_row_toggles_it(people: PeoplePicker, x: int) -> None:
+    people.resize(400, 500)
+    for row, expected in ((0, (1,)), (2, (1, 3)), (0, (3,)), (5, (3,))):
+        y = people.list.visualItemRect(people.list.item(row)).center().y()
+        QTest.mouseClick(people.list.viewport(), Qt.MouseButton.LeftButton, pos=QPoint(x, y))
+        assert people.selected_people() == expected
 
 
 def test_space_checks_current_item(people: PeoplePicker) -> None:

@@ -105,7 +105,7 @@ class ItemDialog(Dialog):
         self.name = line_edit("item_dialog.name", _("Name"), item.name, 1_000)
         self.name.setPlaceholderText(_("Optional; not shown to students"))
         self.category = line_edit("item_dialog.category", _("Category"), item.category, 1_000)
-        self.category.setPlaceholderText(_("Unit 1/Loops"))
+        self.category.setPlaceholderText(_("Optional, e.g. Unit 1/Key terms"))
         self.category.setCompleter(make_completer(categories or [], self.category))
         self.points = line_edit("item_dialog.points", _("Points"), format_points(item.points), 8)
         self.points.setEnabled(not isinstance(item.body, TextOnly))
