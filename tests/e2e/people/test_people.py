@@ -148,8 +148,10 @@ def test_name_and_role_changes_are_validated_and_audited(tmp_path: Path) -> None
         sentences = [entry.message for entry in about_leila.entries]
         assert any("Nora Second" in sentence and "Leila Hassan" in sentence for sentence in sentences)
         assert not (await audit.fetch_page(second, AuditFilter(kinds=audit.CATEGORIES["Grades"]))).entries
-        everything = await audit.fetch_page(second, AuditFilter())
-        assert everything.entries[0].is_rejected, "the newest entry is the rejected command"
+        # The node writes entries of its own at any time.
+        about_people = AuditFilter(kinds=audit.CATEGORIES["People"])
+        newest = (await audit.fetch_page(second, about_people)).entries[0]
+        assert newest.is_rejected, "the newest entry is the rejected command"
         assert (await audit.fetch_page(second, AuditFilter(until=1))).entries == ()
         first = await audit.fetch_page(second, AuditFilter(), limit=3)
         assert first.next_cursor is not None
@@ -158,9 +160,9 @@ def test_name_and_role_changes_are_validated_and_audited(tmp_path: Path) -> None
 
         eve = await by_username(second, "eve")
         await people.rename(second, person=eve.person, name="=1+1", username="eve.new")
-        written = await audit.export_csv(second, AuditFilter(), destination=tmp_path / "audit.csv")
+        written = await audit.export_csv(second, about_people, destination=tmp_path / "audit.csv")
         rows = written.read_text("utf-8-sig").splitlines()
-        count = len((await audit.fetch_page(second, AuditFilter(), limit=999)).entries)
+        count = len((await audit.fetch_page(second, about_people, limit=999)).entries)
         assert len(rows) == count + 1
         cells = [cell.strip('"') for row in rows for cell in row.split(",")]
         assert not [cell for cell in cells if cell.startswith("=")]
