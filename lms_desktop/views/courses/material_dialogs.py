@@ -120,12 +120,11 @@ class MaterialFilesDialog(PublishDialog):
         self.add(
             drop,
             hbox(folder, hint, None),
-            self._warnings,
             self._list,
             self._note,
             self.solutions,
         )
-        self.add_status(self._progress_bar)
+        self.add_status(self._warnings, self._progress_bar)
         self._update_buttons()
         self._autosave = FormAutosave(self, context, self.publisher.autosave_key)
 
@@ -348,6 +347,8 @@ class EditFilesDialog(PublishDialog):
         course: int,
         old: MaterialRow | Draft[Material],
         on_done: Callable[[], None],
+        *,
+        plan_id: int = 0,
     ) -> None:
         title = _("Edit material")
         super().__init__(parent, context, "material_dialog", title, (course, old), on_done)
@@ -367,7 +368,7 @@ class EditFilesDialog(PublishDialog):
             form_field(_("Description"), self.text),
             self.solutions,
         )
-        FormAutosave(self, context, self.publisher.autosave_key)
+        self.start_autosave(plan_id)
 
     async def submit_form(self) -> None:
         old = self._old
@@ -393,6 +394,8 @@ class LinkDialog(PublishDialog):
         course: int,
         old: MaterialRow | Draft[Material] | None,
         on_done: Callable[[], None],
+        *,
+        plan_id: int = 0,
     ) -> None:
         title = _("Edit link") if old else _("Add link")
         super().__init__(parent, context, "link_dialog", title, (course, old), on_done)
@@ -412,7 +415,7 @@ class LinkDialog(PublishDialog):
             form_field(_("Description"), self.text),
             self.solutions,
         )
-        FormAutosave(self, context, self.publisher.autosave_key)
+        self.start_autosave(plan_id)
 
     async def submit_form(self) -> None:
         link = self.require_text(self.link, _("a web address"))

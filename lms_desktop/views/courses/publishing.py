@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QPushButton, QWidget
 from lms_desktop.client.courses import drafts as api
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import CheckedFile
@@ -34,7 +35,7 @@ from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, pos
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import Banner, button, label, relabel, set_visible
-from lms_desktop.views.widgets.dialogs import Dialog, FormHost, form_field
+from lms_desktop.views.widgets.dialogs import Dialog, FormHost, form_field, suspend_dialog
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
 
 PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow | SectionRow
@@ -209,10 +210,39 @@ class PublishDialog(FormDialog):
     ) -> None:
         super().__init__(parent, context, name, title, "", on_done)
         self.course, item = target
+        self._opened_id = _get_item_id(item)
+        self._plan_id = 0
         self.publisher = Publisher(self, name, self.course, item)
         self.add(self.publisher.notice)
         for choice in self.publisher.buttons:
             self.footer.insertWidget(self.footer.count() - 1, choice)
+
+    def start_autosave(self, plan_id: int, suffix: str = "") -> None:
+        """Autosave by plan ID, because an item gets a new ID whenever it is drafted or published.
+
+        Args:
+            plan_id: 0 for a new item.
+            suffix: Tells apart the forms for new items that share an object name.
+        """
+        key = f"{self.publisher.autosave_key}{suffix}"
+        if not plan_id:
+            FormAutosave(self, self.context, key)
+            return
+        self._plan_id = plan_id
+        self.on_submit = self._submit_if_current
+        FormAutosave(self, self.context, f"{self.course}/{plan_id}", earlier_name=key)
+
+    async def _submit_if_current(self) -> None:
+        """If the item has a new ID, open the form again. The autosave puts the input on top of it."""
+        item = (await load_plan(self.session, self.course)).find(self._plan_id)
+        draft = item.draft if item is not None and isinstance(item.draft, api.Draft) else None
+        current_id = (item.record or _get_item_id(draft)) if item is not None else 0
+        if current_id in (0, self._opened_id):
+            await self.submit_form()
+            return
+        suspend_dialog(self)
+        self.reopen()
+        notify_changed_meanwhile(self.context)
 
     def submit(self) -> None:
         self.publisher.submit()
@@ -285,6 +315,14 @@ def format_release_warning(deadline: int | None, zone: str) -> str:
         "extension afterwards."
     )
     return f"{format_last_deadline(deadline, zone)} {consequence}"
+
+
+def notify_changed_meanwhile(context: PageContext) -> None:
+    """Say why a form shows its item again instead of saving it."""
+    context.messages.warning(
+        _("Not saved yet, because this item changed while you were editing."),
+        hint=_("The form now shows the latest version with your changes. Check it and save again."),
+    )
 
 
 async def notify_drafted(

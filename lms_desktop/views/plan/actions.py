@@ -109,7 +109,14 @@ class PlanActions:
         elif item.record:
             old = await courses_api.get_material_to_edit(self._session, item.record)
         if old is not None:
-            self._open_dialog(_DIALOGS[item.kind], Placement(), old)
+            page = self._page
+            dialog = self._open_dialog(partial(_DIALOGS[item.kind], plan_id=item.plan_id), Placement(), old)
+            dialog.reopen = lambda: isValid(page) and bool(page.tasks.start(self._edit_latest(item.plan_id)))
+
+    async def _edit_latest(self, plan_id: int) -> None:
+        item = (await load_plan(self._session, self._course)).find(plan_id)
+        if item is not None:
+            await self.edit(item)
 
     # Menus
 

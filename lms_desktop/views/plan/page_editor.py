@@ -19,7 +19,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow
 from lms_desktop.views.courses.material_dialogs import SolutionsField, save_material
-from lms_desktop.views.courses.publishing import Publisher
+from lms_desktop.views.courses.publishing import Publisher, notify_changed_meanwhile
 from lms_desktop.views.editor.editor import ContentEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -211,10 +211,7 @@ class PageEditor(Page):
         """Show the page's new state. The autosave puts the input on top of it."""
         self._autosave.stop()
         self._build(current)
-        self.messages.warning(
-            _("Not saved yet, because this item changed while you were editing."),
-            hint=_("The form now shows the latest version with your changes. Check it and save again."),
-        )
+        notify_changed_meanwhile(self.context)
 
     def on_leave(self) -> None:
         self._is_closed = True

@@ -12,7 +12,6 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.sections import Section, SectionRow
 from lms_desktop.views.courses.publishing import PublishDialog
 from lms_desktop.views.editor.editor import ContentEditor
-from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.dialogs import form_field, line_edit
 
@@ -31,6 +30,7 @@ class SectionDialog(PublishDialog):
         on_done: Callable[[], None],
         *,
         is_subheading: bool = False,
+        plan_id: int = 0,
     ) -> None:
         titles = (
             (_("New subheading"), _("Edit subheading"))
@@ -44,7 +44,7 @@ class SectionDialog(PublishDialog):
         self.title.setPlaceholderText(_("Homework") if is_subheading else _("Week 1"))
         self.text = ContentEditor(context, course, "section_dialog.text", _("Summary"), initial.text)
         self.add(form_field(_("&Title"), self.title), form_field(_("Summary (optional)"), self.text))
-        FormAutosave(self, context, f"{self.publisher.autosave_key}/{is_subheading:d}")
+        self.start_autosave(plan_id, f"/{is_subheading:d}")
 
     async def submit_form(self) -> None:
         content = replace(
