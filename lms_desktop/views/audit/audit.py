@@ -98,12 +98,12 @@ class AuditPage(Page):
             vbox(
                 hbox(label(_("Audit log"), "display"), None, self.export),
                 hbox(self.person, self.category, self.period, None),
-                self._problem,
                 self.table,
+                self._problem,
                 hbox(self._count, None, self.erase, self.newer, self.older),
                 gap=12,
                 margins=(24, 24, 24, 20),
-                stretch=3,
+                stretch=2,
             )
         )
         self.set_content(content)

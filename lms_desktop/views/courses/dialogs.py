@@ -187,8 +187,8 @@ class EnrolDialog(FormDialog):
             search,
             hbox(self._cohort_column, students, gap=16, stretch=1),
             hbox(self._roster_button, None),
-            self._roster_notice,
         )
+        self.add_status(self._roster_notice)
         self.submit_button.setEnabled(False)
         self.tasks.start(self._load())
         FormAutosave(self, context, str(course))
@@ -534,7 +534,6 @@ class CopyCourseDialog(FormDialog):
             ),
             self.table,
             self._counts,
-            self._note,
             self.schedule,
             label(
                 _("Items published during the term are scheduled for the same point in the new term."),
@@ -543,6 +542,7 @@ class CopyCourseDialog(FormDialog):
             ),
             self.comments,
         )
+        self.add_status(self._note)
         self.submit_button.setEnabled(False)
         self._refresh_preview()
 

@@ -92,6 +92,7 @@ class CourseworkPage(Page):
         self._more = icon_button("more", "coursework.more", _("More actions"))
         attach_lazy_menu(self._more, self._fill_menu)
         self.tabs = CourseworkTabs()
+        self._notices = vbox(self._notice, self._deleted)
         self._footer = vbox()
         self.tabs.currentChanged.connect(self._mark_primary_action)
         self._requested_question: int | None = None
@@ -109,12 +110,11 @@ class CourseworkPage(Page):
             wrap_layout(
                 vbox(
                     self._heading,
-                    self._notice,
-                    self._deleted,
                     self.tabs,
+                    self._notices,
                     self._footer,
                     margins=(24, 16, 24, 12),
-                    stretch=3,
+                    stretch=1,
                 )
             )
         )
@@ -235,7 +235,7 @@ class CourseworkPage(Page):
             self.tabs.fill(Tab.ATTEMPTS, results.students)
             self.tabs.fill(Tab.RESULTS, results.questions)
             self._heading.addWidget(results.status)
-            self._heading.addWidget(results.kept_scores)
+            self._notices.addWidget(results.kept_scores)
             self._actions.addWidget(results.release)
             results.release.setVisible(not _is_practice(work))
             results.release.stackUnder(self._more)  # `tab_order` follows the order of children

@@ -108,7 +108,7 @@ class GradebookPage(Page):
             stretch=2,
         )
         grid = vbox(self.table, self._empty)
-        self.set_content(wrap_layout(vbox(header, self._offers, grid, margins=(0, 8, 0, 12), stretch=2)))
+        self.set_content(wrap_layout(vbox(header, grid, self._offers, margins=(0, 8, 0, 12), stretch=1)))
 
     def _create_actions(self) -> None:
         start = partial(self.tasks.start, key="action")

@@ -60,7 +60,7 @@ class ResubmissionDialog(Dialog):
             ),
         )
         self._retake = Banner()
-        self.add(self._retake)
+        self.add_status(self._retake)
         self.tasks.start(self._explain_retake(), on_error=self.show_error)
         if row.due != NO_DUE_DATE:
             zone = page.context.zone

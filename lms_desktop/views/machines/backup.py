@@ -27,6 +27,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.tables import Column, Table
 
 REFRESH_INTERVAL_MS = 1000
@@ -161,51 +162,52 @@ class BackupPage(Page):
         self.table.row_selected.connect(self._on_selected)
         self._empty_label = label(_("No backups yet."), "muted")
         self._empty_label.hide()
-        self.set_content(
-            ScrollPage(
+        content = ScrollPage(
+            hbox(
+                vbox(label(_("Backups"), "display"), self._last, self._contents, gap=2),
+                self._start_button,
+                stretch=0,
+            ),
+            Card(
+                label(_("Backup settings"), "section"),
                 hbox(
-                    vbox(label(_("Backups"), "display"), self._last, self._contents, gap=2),
-                    self._start_button,
+                    form_field(
+                        _("&Folder or share"),
+                        self.folder,
+                        _(
+                            "Use a removable drive or a network share outside this lab. Backups are "
+                            "encrypted and can only be opened with the school's recovery key."
+                        ),
+                    ),
+                    choose,
                     stretch=0,
                 ),
-                self._warning,
-                self._failure,
-                self._incomplete,
-                self._progress,
-                Card(
-                    label(_("Backup settings"), "section"),
-                    self._unsaved,
-                    hbox(
-                        form_field(
-                            _("&Folder or share"),
-                            self.folder,
-                            _(
-                                "Use a removable drive or a network share outside this lab. Backups are "
-                                "encrypted and can only be opened with the school's recovery key."
-                            ),
-                        ),
-                        choose,
-                        stretch=0,
-                    ),
-                    hbox(
-                        form_field(_("Each ni&ght at"), self.hour),
-                        form_field(_("Backups to &keep"), self.keep),
-                        None,
-                        gap=24,
-                    ),
-                    self.elsewhere,
-                    hbox(None, self._save),
-                    gap=12,
+                hbox(
+                    form_field(_("Each ni&ght at"), self.hour),
+                    form_field(_("Backups to &keep"), self.keep),
+                    None,
+                    gap=24,
                 ),
-                hbox(label(_("Available backups"), "section"), None, self._verify_button),
-                self._verify_result,
-                self._unreachable,
-                self._empty_label,
-                self.table,
-                None,
+                self.elsewhere,
+                hbox(None, self._save),
                 gap=12,
-            )
+            ),
+            hbox(label(_("Available backups"), "section"), None, self._verify_button),
+            self._empty_label,
+            self.table,
+            None,
+            gap=12,
         )
+        notices = (
+            self._progress,
+            self._failure,
+            self._unreachable,
+            self._warning,
+            self._incomplete,
+            self._verify_result,
+            self._unsaved,
+        )
+        self.set_content(ContentWithNotices(content, *notices))
         self._on_selected(None)
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh_if_idle)

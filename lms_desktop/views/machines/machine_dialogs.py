@@ -57,7 +57,6 @@ class ProvisioningDialog(Dialog):
             form_field(_("&Label"), self.label),
             form_field(_("Computer &type"), self.kind),
             self._explanation,
-            self._trust_warning,
             hbox(
                 self._uses_field,
                 form_field(_("Valid for (&days)"), self.days),
@@ -65,6 +64,7 @@ class ProvisioningDialog(Dialog):
                 gap=16,
             ),
         )
+        self.add_status(self._trust_warning)
         self._on_kind()
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._choose_destination)

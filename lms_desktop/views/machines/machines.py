@@ -42,6 +42,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
 from lms_desktop.views.widgets.row_menu import RowMenu, menu_column
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -127,20 +128,18 @@ class MachinesPage(Page):
         self.attempts = self._build_attempts_table()
         self._attempts_title = label(_("Rejected connections"), "section")
         self._tutors = TutorHostsPanel(context)
-        self.set_content(
-            ScrollPage(
-                self._build_header(),
-                *self._build_notices(),
-                self.table,
-                self._free_space,
-                self._tutors,
-                8,
-                self._attempts_title,
-                self.attempts,
-                None,
-                gap=12,
-            )
+        content = ScrollPage(
+            self._build_header(),
+            self.table,
+            self._free_space,
+            self._tutors,
+            8,
+            self._attempts_title,
+            self.attempts,
+            None,
+            gap=12,
         )
+        self.set_content(ContentWithNotices(content, *self._build_notices()))
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh_if_idle)
         self._timer.start()

@@ -110,10 +110,10 @@ class ImportRosterDialog(Dialog):
             label(hint, "muted", wrap=True),
             self._options,
             self._banner,
-            self._course_notice,
             self._tabs,
             hbox(self._reinvite, None, self._export),
         )
+        self.add_status(self._course_notice)
         self._stop.hide()
         self._show_plan(self.plan)
         self._show_sheet()

@@ -35,7 +35,8 @@ class YearEndDialog(Dialog):
             "First archive this year's courses, then import the new roster. Archived courses keep their "
             "students, work and grades, and their instructors are invited to copy them."
         )
-        self.add(label(hint, wrap=True), self._courses, self._warning)
+        self.add(label(hint, wrap=True), self._courses)
+        self.add_status(self._warning)
         self.on_submit = lambda: end_year(self._session, courses=self._courses.checked())
         self.submit_button.setEnabled(False)
         self.tasks.start(self._load(), on_error=self.show_error)

@@ -9,7 +9,7 @@ from lms_desktop.client.plan_labels import PlanLabels, format_progress, item_ico
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import Card, EmptyState, button, hbox, label, named, vbox
 from lms_desktop.views.widgets.focus import release_focus
-from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.icons import IconLabel, icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.theme import course_role
 
@@ -53,7 +53,7 @@ class ProgressCard(Card):
 
 
 class SetupCard(Card):
-    """The steps that remain to set up a new course."""
+    """The steps to set up a new course. A finished step is disabled, so that the others stay in place."""
 
     def __init__(self, steps: Mapping[str, Callable[[], None]]) -> None:
         titles = {
@@ -77,7 +77,9 @@ class SetupCard(Card):
         for step, is_done in zip(self._buttons, done, strict=True):
             if is_done and self.window().focusWidget() is step:
                 release_focus(step)
-            step.setVisible(not is_done)
+            step.setEnabled(not is_done)
+        for step, is_done in zip(self._buttons[1:], done[1:], strict=True):  # importing is optional
+            step.setIcon(icon("check" if is_done else "plus"))
         self.setVisible(plan.can_edit and not all(done))
 
 

@@ -289,7 +289,7 @@ class SuiteForm(QWidget):
             lambda: self.tasks.start(self._validate(), busy=validate, on_error=self.show_error)
         )
         footer = hbox(self._total, validate, stretch=0)
-        self.setLayout(vbox(self._editor.notice, self._status, self._tabs, footer, stretch=2))
+        self.setLayout(vbox(self._tabs, self._editor.notice, self._status, footer, stretch=0))
 
     @property
     def _has_points(self) -> bool:

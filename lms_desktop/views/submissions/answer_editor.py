@@ -95,7 +95,9 @@ class TypedAnswerEditor(QWidget):
         # Tab indents. If it moved to the button, the next space would submit an unfinished answer.
         shortcut(self.text, "Esc", self.submit_button.setFocus, inside=True)
         footer = hbox(self._words, label(_("Esc leaves the box."), "small"), None, self.submit_button)
-        self.setLayout(vbox(self._sync.banner, self.text, self._sync, footer, gap=8, stretch=1))
+        self.banner = self._sync.banner
+        """Warns of a problem with the autosave. The owner lays it out."""
+        self.setLayout(vbox(self.text, self._sync, footer, gap=8, stretch=0))
 
     def open(self, latest: SubmissionRow | None) -> None:
         """Show the autosave, or start from the `latest` submission if there is none."""

@@ -75,6 +75,7 @@ from lms_desktop.views.widgets.dialogs import choose_file
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import FlowLayout, MasonryLayout, ProseLayout
 from lms_desktop.views.widgets.lists import ListCard
+from lms_desktop.views.widgets.notice_area import ContentWithNotices
 
 MIN_COLUMN_LINES = 17
 """The narrowest column, in line heights, so that large text gets a single column."""
@@ -129,6 +130,7 @@ class AssignmentPage(Page):
         self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
         self.workspace_panel = self.submit_panel.workspace
         banners = (
+            *self.submit_panel.notices,
             self._notice,
             self._collected_banner,
             self._conflict_banner,
@@ -139,7 +141,6 @@ class AssignmentPage(Page):
         )
         task = vbox(self._instructions, self._rubric, gap=16)
         work = vbox(
-            *banners,
             self._grade,
             self.quiz_panel,
             self.submit_panel.receipt,
@@ -161,8 +162,9 @@ class AssignmentPage(Page):
             gap=4,
         )
         self._steps = PlanSteps(context)
-        scroll = ScrollPage(header, columns, None, self._steps, gap=16, width=MAX_PAGE_WIDTH)
-        self.set_content(wrap_layout(vbox(scroll, self.submit_panel.submit_bar, gap=0, stretch=0)))
+        scroll = ScrollPage(header, columns, self._steps, None, gap=16, width=MAX_PAGE_WIDTH)
+        content = ContentWithNotices(scroll, *banners)
+        self.set_content(wrap_layout(vbox(content, self.submit_panel.submit_bar, gap=0, stretch=0)))
 
     async def _mark_seen(self, details: AssignmentDetails) -> None:
         await mark_assignment_seen(self.session, details.deadline.status)

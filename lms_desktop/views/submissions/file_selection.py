@@ -87,8 +87,7 @@ class FileSelection(QWidget):
 
     def _build_error_banner(self, form: QWidget) -> FormErrorBanner:
         banner = FormErrorBanner(form)
-        self._cancel = button(_("Cancel"), "submission.cancel")
-        self._cancel.pressed.connect(self._cancel_check)  # any press hides the banner, so no click follows
+        self._cancel = button(_("Cancel"), "submission.cancel", on_click=self._cancel_check)
         banner.layout().addWidget(self._cancel)
         self._cancel.hide()
         return banner

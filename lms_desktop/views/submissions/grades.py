@@ -79,16 +79,15 @@ class GradesPage(Page):
         side.body.addLayout(self._detail)
         side.body.addStretch(1)
         side.setMinimumWidth(MIN_SIDE_PANEL_WIDTH)
-        panes = (wrap_layout(vbox(self.table, self._totals, gap=14, stretch=0)), side)
+        panes = (wrap_layout(vbox(self.table, self._rewrap_banner, self._totals, gap=14, stretch=0)), side)
         splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 330], gap=16)
         content = wrap_layout(
             vbox(
                 label(_("Grades"), "display"),
-                self._rewrap_banner,
                 splitter,
                 gap=14,
                 margins=(24, 24, 24, 20),
-                stretch=2,
+                stretch=1,
             )
         )
         self.set_content(content)

@@ -108,12 +108,12 @@ class SubmissionHistoryPage(Page):
         content = wrap_layout(
             vbox(
                 header,
+                splitter,
                 self._rewrap_banner,
                 self._outbox_banner,
-                splitter,
                 gap=12,
                 margins=(24, 24, 24, 20),
-                stretch=3,
+                stretch=1,
             )
         )
         self.set_content(content)

@@ -51,6 +51,7 @@ class _CreatePdfDialog(Dialog):
         self.context = context
         self._on_created = on_created
         self.busy = Banner("", "accent")
+        self.add_status(self.busy)
         self.on_submit = self._create_pdf
 
     def pdf_source(self) -> Sequence[Path] | str:
@@ -63,7 +64,6 @@ class _CreatePdfDialog(Dialog):
 
     async def _create_pdf(self) -> None:
         self.busy.set_message(_("Creating PDF. Press Esc to cancel."), "accent")
-        self.fit_to_content()
         try:
             pdf = await api.convert_to_pdf(
                 self.pdf_source(), name=self.pdf_title(), folder=self.context.session.private_dir
@@ -116,7 +116,6 @@ class CombineFilesDialog(_CreatePdfDialog):
                 stretch=0,
             ),
             self._total,
-            self.busy,
         )
         self.add_files(tuple(paths))
         FormAutosave(self, context, self.input_text())
@@ -212,7 +211,8 @@ class TextEntryDialog(_CreatePdfDialog):
         self._characters = label("", "muted")
         relabel(self.cancel_button, _("Close"))  # the text is kept
         sync = AnswerSync(self.text, context, assignment)
-        self.add(sync.banner, form_field(_("&Your work"), self.text), sync, self._characters, self.busy)
+        self.add(form_field(_("&Your work"), self.text), sync, self._characters)
+        self.add_status(sync.banner)
         sync.attach(submitted)
         context.run_in_background(sync.autosave.load())
         self._update_character_count()

@@ -49,7 +49,7 @@ class ReceiptBox(QWidget):
         self.card: ReceiptCard | None = None
         self._error_banner = Banner("", "warning")
         self._card_layout = vbox()
-        self.setLayout(vbox(self._error_banner, self._card_layout))
+        self.setLayout(vbox(self._card_layout, self._error_banner))
         self._poll_timer = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
         self._poll_timer.timeout.connect(self._refresh)
 

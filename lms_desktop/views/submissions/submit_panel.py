@@ -90,6 +90,8 @@ class SubmitPanel(Card):
         self.receipt = ReceiptBox(self.context, self.tasks)
         self._title = label(_("Your submission"), "section", wrap=True)
         self._closed_banner = Banner()
+        self.notices = (self.error_banner, self._closed_banner, self._editor.banner, *self.workspace.notices)
+        """The banners that come and go, for the page to lay out."""
         self._sections = (
             self.selection,
             self._editor,
@@ -102,8 +104,6 @@ class SubmitPanel(Card):
             self.body,
             (
                 self._title,
-                self._closed_banner,
-                self.error_banner,
                 *self._sections,
                 self.workspace,
                 self._actions,
@@ -132,6 +132,8 @@ class SubmitPanel(Card):
                 self.setFocus()  # Hiding the focused widget would move focus to the sidebar.
             widget.setVisible(widget in widgets)
         self._closed_banner.set_message("")
+        if self._editor not in widgets:
+            self._editor.banner.set_message("")
         self.selection.is_locked = self.progress in widgets
         self.workspace.set_leading(self._actions in widgets)
         self.selection_shown.emit(self.submit_bar in widgets)

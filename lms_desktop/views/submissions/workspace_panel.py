@@ -47,6 +47,7 @@ class WorkspacePanel(QWidget):
     Attributes:
         is_preferred: The workspace is the way to submit, because it is in use or has Python starter files.
             `preferred` is emitted when that changes.
+        notices: The banners that come and go, for the page to lay out.
     """
 
     preferred = Signal()
@@ -129,9 +130,9 @@ class WorkspacePanel(QWidget):
         self._title = label(_("Workspace"), "strong")
         self._notice = label("", "small", wrap=True)
         header = hbox(self._title, self._offer, None, self._hand, self._more)
-        notices = self._queued, self._status, self._warning, self._unsubmitted
+        self.notices = (self._warning, self._unsubmitted, self._queued)
         actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
-        self.setLayout(vbox(divider(), header, *notices, *actions, self._progress, self._notice))
+        self.setLayout(vbox(divider(), header, self._status, *actions, self._progress, self._notice))
         for widget in (
             self._title,
             self._status,

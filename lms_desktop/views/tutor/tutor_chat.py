@@ -111,12 +111,12 @@ class TutorChatPage(Page):
         chat.setLayout(
             vbox(
                 self._header,
-                self._notice,
                 self._scroll,
+                self._notice,
                 self._footer,
                 gap=10,
                 margins=(24, 16, 12, 16),
-                stretch=2,
+                stretch=1,
             )
         )
         left = QWidget()

@@ -196,7 +196,7 @@ class QuizAnswersPane(QWidget):
             on_click=lambda: page.context.navigate(route),
         )
         tools = hbox(self._versions, self._show_all, None, self.scoring.progress, overview, gap=12)
-        self.setLayout(vbox(tools, self._notice, ScrollPage(self._cards, None, padding=0), stretch=2))
+        self.setLayout(vbox(tools, ScrollPage(self._cards, None, padding=0), self._notice, stretch=1))
 
     def flush(self) -> None:
         """Save the marks that are being typed."""

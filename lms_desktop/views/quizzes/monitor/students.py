@@ -195,7 +195,7 @@ class StudentMonitor(QWidget):
         )
         toolbar = hbox(actions, self._clear, stretch=0)
         self.setLayout(
-            vbox(toolbar, self._offline, self._lost, self.table, self._hint, margins=(0, 12, 0, 0), stretch=3)
+            vbox(toolbar, self.table, self._offline, self._lost, self._hint, margins=(0, 12, 0, 0), stretch=1)
         )
 
     async def show_results(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
