@@ -267,6 +267,7 @@ class TeachingDashboard(DashboardPage):
                 to_grade=item.to_grade,
                 counts=", ".join(counts),
             ),
+            wrap=True,
             on_click=lambda: self.navigate_to("grading", item.assignment, item.title),
         )
 
@@ -282,6 +283,7 @@ class TeachingDashboard(DashboardPage):
             accessible_name=_("Unanswered question from {name}, {age}: {text}").format(
                 name=card.name, age=age, text=text
             ),
+            wrap=True,
             on_click=lambda: self.navigate_to("staff_questions", 0, _("Discussions"), card.question),
         )
 
@@ -314,6 +316,7 @@ class TeachingDashboard(DashboardPage):
             accessible_name=_("{title}, {course_title}: read by {read} of {students}").format(
                 title=title, **values
             ),
+            wrap=True,
             on_click=lambda: self.navigate_to("read_status", item.material, title),
         )
 
@@ -421,6 +424,7 @@ class StudentDashboard(DashboardPage):
             item.title,
             _subtitle(item.course_title, format_due(item.due, self.zone, now_ms()) if has_due_date else ""),
             leading=self.course_icon("quiz", item.course),
+            wrap=True,
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )
 
@@ -444,6 +448,7 @@ class StudentDashboard(DashboardPage):
             leading=self.course_icon("assignment", item.course),
             trailing=(pill(time_left, tone),) if time_left else (),
             accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),
+            wrap=True,
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )
 
@@ -459,7 +464,8 @@ class StudentDashboard(DashboardPage):
             ),
             leading=self.course_icon("file", item.course),
             trailing=() if is_new else (pill(_("Updated"), "warning"),),
-            on_click=lambda: self.navigate_to("material", item.material, title, item.course),
+            wrap=True,
+            on_click=lambda: self.navigate_to("material", item.material, item.course_title, item.course),
         )
 
     def _build_feedback_row(self, item: SubmissionStatusRow) -> RowButton:
@@ -475,6 +481,7 @@ class StudentDashboard(DashboardPage):
                 if item.has_unread_grade
                 else _("Feedback on {title}, {course_title}")
             ).format(title=item.title, course_title=item.course_title),
+            wrap=True,
             on_click=lambda: self.navigate_to("assignment", item.assignment, item.course_title),
         )
 
@@ -488,6 +495,7 @@ class StudentDashboard(DashboardPage):
             _subtitle(item.course_title, kind, format_time_ago(item.timestamp, self.zone, now_ms())),
             leading=self.course_icon("question", item.course),
             accessible_name=_("New reply: {title}, {about}").format(title=title, about=subject),
+            wrap=True,
             on_click=lambda: self.navigate_to(
                 "questions", 0, _("Discussions"), item.item if item.to_class else item.question
             ),

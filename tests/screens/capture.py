@@ -141,7 +141,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     await camera.capture_page("student-course", window, Route("course", first.course))
     material = page.materials[0]
     await camera.capture_page(
-        "viewer", window, Route("material", material.material, material.content.title, first.course)
+        "viewer", window, Route("material", material.material, material.course_title, first.course)
     )
     dashboard = await dashboard_api.load_student_overview(session)
     due = dashboard.due[0]

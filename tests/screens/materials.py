@@ -86,7 +86,7 @@ async def _capture_student_view(
     await sign_in(school, window, "mia")
     await camera.capture_page("materials-student", window, Route("course", course))
     for name, title in (("page", "Chase the mouse"), ("link", "Ideas for games"), ("set", "Maze project")):
-        route = Route("material", rows[title].material, title, course)
+        route = Route("material", rows[title].material, rows[title].course_title, course)
         await camera.capture_page(f"materials-{name}", window, route)
     await window.shutdown()
     window.close()

@@ -14,6 +14,7 @@ from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.launcher.window import SIZE, DemoLauncherWindow
 from lms_desktop.demo.school import DemoPerson, DemoSchool
 from lms_desktop.views.grading.grading_page import GradingPage
+from lms_desktop.views.screen.page import Route
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.barrier import wait_for_render
 from tests.views.controls import press
@@ -119,6 +120,9 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, run: Runner) -
     mia = submit_homework(run, launcher)
     run.until(lambda: launcher.tour.done == {tour.SUBMIT})
     run.until(lambda: "Next in the tour: Grade with a rubric" in mia.bar.text())
+    mia.shell.navigate(Route("grades"))
+    mia.show_tour(launcher.tour)
+    assert "Done" not in mia.bar.text(), "the result belongs to the page on which the step was taken"
 
     press(run, launcher, "tour.grade")
     omar = window_of(run, launcher, "omar")

@@ -21,6 +21,7 @@ from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import DemoPerson
 from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import Page
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics
 from lms_desktop.views.widgets.preferences import IDLE_MINUTES, Preferences
@@ -35,7 +36,7 @@ class DemoAppWindow(AppWindow):
     """One person's window. Call `release` after it has emitted `closed`, or to close it.
 
     Attributes:
-        step: The step of the tour that was last started in it.
+        step: The step of the tour that was last started in it, until it is done and its page is left.
         start_index: The end of the log at its first sign-in, or 0 before that.
         checked_index: The log index up to which the tour has looked for finished steps.
     """
@@ -52,6 +53,7 @@ class DemoAppWindow(AppWindow):
         self.node = node
         self.person = person
         self.step: TourStep | None = None
+        self._done_page: Page | None = None  # where the result of `step` was first shown
         self.start_index = 0
         self.checked_index = 0
         self._sign_in_button = button(
@@ -113,12 +115,23 @@ class DemoAppWindow(AppWindow):
 
     def show_tour(self, tour: TourPanel) -> None:
         """Update the bar with this window's step of the tour."""
+        self._forget_done_step(tour)
         text, tone = self._describe_step(tour)
         if text != self.bar.text():
             self.bar.set_message(text, tone)
             announce(self.bar, text)
         is_idle = self.unlocked_session is None and not self.tasks.is_running("attempt")
         self._sign_in_button.setVisible(is_idle)
+
+    def _forget_done_step(self, tour: TourPanel) -> None:
+        """Show a step's result only until the user goes to another page."""
+        page = self.shell.page if self.shell is not None else None
+        if self.step not in tour.done:
+            self._done_page = None
+        elif self._done_page is None:
+            self._done_page = page
+        elif page is not self._done_page:
+            self.step = None
 
     def _describe_step(self, tour: TourPanel) -> tuple[str, str]:
         if self.step is None:

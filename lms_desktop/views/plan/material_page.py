@@ -125,6 +125,7 @@ class MaterialPage(FilesPage):
     async def _show_revision(self, row: MaterialRow) -> None:
         content = row.content
         self._title.set_full_text(content.title)
+        self.export_name = content.title
         shown = self._link if content.link else self.file if content.files else self._page
         for widget in (self._link, self.file):
             widget.setVisible(widget is shown)

@@ -13,5 +13,5 @@ def item_route(plan: Plan, item: PlanItem) -> Route:
     if item.record and item.is_coursework:
         return Route("assignment" if plan.course.is_student else "assignment_preview", item.record, title)
     if item.record and not item.is_heading:
-        return Route("material", item.record, item.title, course)
+        return Route("material", item.record, title, course)
     return Route("course", course, title, item)

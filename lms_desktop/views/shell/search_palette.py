@@ -147,7 +147,7 @@ def route_for_entry(entry: api.SearchEntry, role: Role) -> Route:
     course = Route("course", entry.course, entry.course_title)
     match entry.kind:
         case api.SearchKind.MATERIAL:
-            return Route("material", entry.number, entry.title, entry.course)
+            return Route("material", entry.number, entry.course_title, entry.course)
         case api.SearchKind.ASSIGNMENT if role == Role.STUDENT:
             return Route("assignment", entry.number, entry.course_title)
         case api.SearchKind.ASSIGNMENT if entry.is_staff:

@@ -10,6 +10,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QProgressBar, QWidget
 from shiboken6 import isValid
 
+from lms_desktop.client.courses.file_requirements import requires_code
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
@@ -97,6 +98,7 @@ class WorkspacePanel(QWidget):
             icon_button("more", "workspace.more", _("More workspace actions")),
             "workspace",
             (
+                ("start", "open", _("Start a &workspace"), lambda: self._start(self._open_folder)),
                 ("files", "file", _("Files ..."), lambda: self._start(self._show_files)),
                 ("history", "history", _("Earlier versions ..."), lambda: self._start(self._show_history)),
                 (
@@ -199,7 +201,8 @@ class WorkspacePanel(QWidget):
             file.name.endswith(".py") for file in content.files.files
         )
         is_preferred = content.submission_type is SubmissionType.FILES and (is_started or has_code)
-        self._show_folder_controls(is_expanded=is_started or has_code or self._code.has_tests)
+        is_program = has_code or self._code.has_tests or requires_code(content.required_files)
+        self._show_folder_controls(is_expanded=is_started or is_program)
         is_primary = self._is_leading and is_preferred
         restyle(self._open, kind="primary" if is_primary and not is_started else "")
         restyle(self._submit, kind="primary" if is_primary else "")
@@ -213,14 +216,23 @@ class WorkspacePanel(QWidget):
         self.update_status()
 
     def _show_folder_controls(self, *, is_expanded: bool) -> None:
-        """Only programs need a folder. For other work, a link stands in for the button until it is used."""
+        """Only programs need a folder. Until it is used, other work offers it in the menu.
+
+        A link offers it too if there are attachments, which may be starter files.
+        """
         content = self.workspace.row.content
         takes_files = content.submission_type is SubmissionType.FILES or content.files is not None
         is_offered = takes_files and self._can_submit and not is_expanded
-        for widget in (self._open, self._status, self._more):
+        has_link = is_offered and content.files is not None
+        for widget in (self._open, self._status):
             widget.setVisible(is_expanded)
-        self._offer.setVisible(is_offered)
-        self._title.setVisible(not is_offered)
+        start, *others = self._more.menu().actions()
+        start.setVisible(is_offered)
+        for action in others:
+            action.setVisible(is_expanded)
+        self._more.setVisible(is_expanded or is_offered)
+        self._offer.setVisible(has_link)
+        self._title.setVisible(not has_link)
         self._title.setText(_("Workspace") if is_expanded else _("In class"))
         self._notice.setText(self._privacy_notice(is_expanded=is_expanded))
 

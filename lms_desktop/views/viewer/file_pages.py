@@ -48,6 +48,8 @@ class FilesPage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.route = route
+        self.export_name = route.title
+        """The name that is suggested when all the files are saved."""
         self.note = label("", "muted", wrap=True)
         self.note.hide()
         self.files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
@@ -120,7 +122,7 @@ class FilesPage(Page):
         self.file.focus()
 
     def _save_files(self) -> None:
-        self.files.save_files(self.route.title, self.open_files)
+        self.files.save_files(self.export_name, self.open_files)
 
     def save(self) -> None:
         """Ask for a destination and save a copy of the current file."""

@@ -351,7 +351,7 @@ class RowButton(QPushButton):
         return self.layout().heightForWidth(width)
 
 
-def list_row(
+def list_row(  # noqa: PLR0913
     object_name: str,
     title: str,
     subtitle: str = "",
@@ -359,12 +359,16 @@ def list_row(
     leading: QWidget | None = None,
     trailing: tuple[QWidget, ...] = (),
     accessible_name: str = "",
+    wrap: bool = False,
     on_click: Callable[[], Any],
 ) -> RowButton:
-    """Create a clickable list row with a title, a subtitle and optional leading and trailing widgets."""
+    """Create a clickable list row with a title, a subtitle and optional leading and trailing widgets.
+
+    A subtitle that does not fit is elided, unless `wrap` is set.
+    """
     texts: list[LayoutItem] = [ElidedLabel(title, "strong")]
     if subtitle:
-        texts.append(ElidedLabel(subtitle, "small"))
+        texts.append(label(subtitle, "small", wrap=True) if wrap else ElidedLabel(subtitle, "small"))
     items: list[LayoutItem] = [*([leading] if leading else []), vbox(*texts, gap=2), *trailing]
     content = hbox(
         *items,

@@ -155,7 +155,7 @@ def test_student_sees_instructions_first_and_one_way_to_submit(open_app, opened)
         for widget in (zofia.find("assignment.instructions"), drop_zone)
     ]
     assert tops == sorted(tops)
-    zofia.press("workspace.open")
+    zofia.choose_menu_item("workspace.more", "workspace.start")
     zofia.find("workspace.submit")
     assert not drop_zone.isVisible()
     zofia.press("submission.resubmit")

@@ -7,6 +7,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.grading.rewrap import Rewrapper
 from tests.e2e.lab import sign_in
@@ -18,9 +19,24 @@ from tests.views.submissions.test_typed_answers import reset_passphrase
 
 def start_working(actor: Actor, assignment: int) -> Path:
     navigate(actor, "assignment", assignment)
-    actor.press("workspace.open")
+    if "In class" in actor.visible_text():
+        actor.choose_menu_item("workspace.more", "workspace.start")
+        actor.settle()
+    else:
+        actor.press("workspace.open")
     actor.wait_until(lambda: not actor.page.tasks.is_running("workspace"))
     return actor.page.workspace_panel.workspace.folder.path
+
+
+def test_an_essay_offers_a_workspace_only_in_a_menu(open_app: OpenApp, opened: list[Path]) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = publish(zofia)
+    navigate(zofia, "assignment", assignment)
+    assert not any(offer.isVisible() for offer in zofia.page.findChildren(QWidget, "workspace.open"))
+    menu = zofia.find("workspace.more").menu()
+    assert [action.objectName() for action in menu.actions() if action.isVisible()] == ["workspace.start"]
+    assert opened == [start_working(zofia, assignment)]
+    assert zofia.find("workspace.open").text() == "Open folder"
 
 
 @pytest.mark.smoke
