@@ -502,7 +502,9 @@ async def capture_demo_launcher(camera: Camera, school: DemoSchool) -> None:
     window.close()
 
 
-async def capture_all(folder: Path, wanted: list[str], size: tuple[int, int] = WINDOW_SIZE) -> list[Path]:
+async def capture_all(
+    folder: Path, wanted: list[str], size: tuple[int, int], schemes: list[str]
+) -> list[Path]:
     """Seed a school, take all screenshots and return their paths."""
     paths: list[Path] = []
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as work:
@@ -510,7 +512,7 @@ async def capture_all(folder: Path, wanted: list[str], size: tuple[int, int] = W
         try:
             await asyncio.wait_for(seed_small_school(school), SEED_TIMEOUT_S)
             await add_assistant(school)
-            for scheme in PALETTES:
+            for scheme in schemes:
                 theme.apply(scheme)
                 camera = Camera(folder / scheme, wanted, size)
                 await capture_sign_in(camera, school)
@@ -521,7 +523,7 @@ async def capture_all(folder: Path, wanted: list[str], size: tuple[int, int] = W
                 await capture_demo_launcher(camera, school)
                 await capture_attempt(camera, school)
                 paths += camera.taken
-            for scheme in PALETTES:
+            for scheme in schemes:
                 theme.apply(scheme)
                 camera = Camera(folder / scheme, wanted, size)
                 await quiz_result_screens(camera, school)
@@ -536,15 +538,17 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("folder", type=Path)
     parser.add_argument("names", nargs="*")
     parser.add_argument("--scale", type=float, default=1.0)
+    parser.add_argument("--theme", choices=PALETTES, help="only this theme")
     parser.add_argument("--display", default="x".join(map(str, WINDOW_SIZE)))
     options = parser.parse_intermixed_args(arguments)
     os.environ["QT_SCALE_FACTOR"] = str(options.scale)
     width, height = (round(int(pixels) / options.scale) for pixels in options.display.split("x"))
     size = (width, height)
+    schemes = [options.theme] if options.theme else list(PALETTES)
     app = make_application()
     loop = QtEventLoop(app)
     asyncio.set_event_loop(loop)
     with loop:
-        paths = loop.run_until_complete(capture_all(options.folder, options.names, size))
+        paths = loop.run_until_complete(capture_all(options.folder, options.names, size, schemes))
     print(f"{len(paths)} screenshots in {options.folder}")
     return 0

@@ -70,11 +70,15 @@ async def capture_student(camera: Camera, window: AppWindow) -> None:
 async def capture_instructor(camera: Camera, window: AppWindow) -> None:
     course, assignments = await find_ids(window)
     halves = assignments[algorithms.HALVES.title]
+    assert window.session is not None
+    details = await load_course_details(window.session, course=course)
+    student = next(member.person for member in details.members if member.username == "mia")
     camera.capture("instructor-dashboard", window)
     for name, route in {
         "plan-staff": Route("course", course),
         "course-people": Route("course", course, item="people"),
         "gradebook": Route("gradebook", course, TITLE),
+        "course-grades": Route("course_grades", course, item=student),
         "submission-list": Route("coursework", halves, TITLE),
         "grading": Route("grading", halves, TITLE),
         "grading-python": Route("grading", assignments[algorithms.SEARCH.title], TITLE),
