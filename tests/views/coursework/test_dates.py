@@ -151,8 +151,9 @@ def test_an_extension_clears_the_refusal_of_closed_work(omar: Actor, home: int, 
     mia.window.shell.navigate(Route("assignment", assignment))
     mia.type("submission.answer", "Light bends.")
     open_coursework(omar, assignment, Tab.SETTINGS)
+    submit = mia.find("submission.submit_answer")
     manage(omar, "close")
-    mia.press("submission.submit_answer")
+    submit.click()  # as if the click came just before the page hid the button
     mia.wait_for_text("Ask your instructor to reopen it")
     mia.settle()
     student = mia.window.session.person.number

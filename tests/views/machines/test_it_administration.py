@@ -333,10 +333,8 @@ def test_longest_address_fits_the_computers_table(ines: Actor) -> None:
     ines.press("nav.machines")
     overview, table, host = ines.freeze_page()._overview, ines.page.table, "192.168.200.200"
     ines.page.show_machines(replace(overview, machines=(structs.replace(overview.machines[0], host=host),)))
-    assert (
-        table.columnWidth(len(table.rows.columns) - 1)
-        >= table.fontMetrics().horizontalAdvance(host) + 2 * PADDING
-    )
+    address = [column.title for column in table.rows.columns].index("Address")
+    assert table.columnWidth(address) >= table.fontMetrics().horizontalAdvance(host) + 2 * PADDING
 
 
 def test_dashboard_warns_while_storage_is_almost_full(ines: Actor, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,7 +15,7 @@ from tests.support.fd_limit import no_descriptors
 from tests.views.runner import Runner
 
 
-class FlakyDrafts(LocalAutosaveStore):
+class FlakyStore(LocalAutosaveStore):
     """A draft store whose first read fails."""
 
     first = True
@@ -29,15 +29,15 @@ class FlakyDrafts(LocalAutosaveStore):
 
 
 def test_autosaved_text_survives_transient_read_error(run: Runner, tmp_path: Path) -> None:
-    drafts = FlakyDrafts(tmp_path, bytes(32))
-    run(drafts.save("note", SavedText("typed yesterday")))
+    autosaves = FlakyStore(tmp_path, bytes(32))
+    run(autosaves.save("note", SavedText("typed yesterday")))
 
     def run_in_background(work: Coroutine[Any, Any, None]) -> None:
         with contextlib.suppress(FileWriteError):  # The app would display this error.
             run(work)
 
     context: Any = SimpleNamespace(
-        session=SimpleNamespace(drafts=drafts, locked=False), run_in_background=run_in_background
+        session=SimpleNamespace(local_autosaves=autosaves, locked=False), run_in_background=run_in_background
     )
     for expected in ("", "typed yesterday"):
         field = QPlainTextEdit()
@@ -45,5 +45,5 @@ def test_autosaved_text_survives_transient_read_error(run: Runner, tmp_path: Pat
         autosave.open("note")
         assert field.toPlainText() == expected
         field.setPlainText(f"{expected} typed today")
-        run(drafts.flush())
-    assert run(drafts.load("note", SavedText)) == SavedText("typed yesterday typed today")
+        run(autosaves.flush())
+    assert run(autosaves.load("note", SavedText)) == SavedText("typed yesterday typed today")
