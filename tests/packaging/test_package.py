@@ -216,7 +216,7 @@ def test_frozen_subprocess_converts_files_to_pdf(
     monkeypatch.setattr(sys, "executable", str(bundle / "lms-desktop"))
     program = tmp_path / "program.py"
     program.write_text("print('héllo')\n", "utf-8")
-    image = ROOT / "docs" / "images" / "light" / "grading.png"
+    image = ROOT / "docs" / "images" / "grading.png"
     pdf = ROOT / "resources" / "courses" / "cards.pdf"
     converted = asyncio.run(convert_to_pdf([program, image, pdf], name="work", folder=tmp_path / "made"))
     assert converted.pages == 2 + len(PdfReader(pdf).pages)

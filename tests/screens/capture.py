@@ -44,6 +44,7 @@ from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
+from lms_desktop.trust.keyring import generate_invitation_code
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog, PairingCodeDialog
@@ -475,9 +476,7 @@ async def capture_administrator(camera: Camera, school: DemoSchool, folder: Path
         ImportRosterDialog(window, shell.context, roster.name, await importer.open_roster(roster)),
     )
     invitations = tuple(
-        PrintableInvitation(
-            new.name, new.username, new.role, "marble lantern quiet orchard tunnel breeze", ""
-        )
+        PrintableInvitation(new.name, new.username, new.role, generate_invitation_code(), "")
         for new in (newcomer.person for newcomer in preview.new)
     )
     await camera.capture_dialog(

@@ -51,6 +51,7 @@ async def main(folder: Path, output: Path) -> None:
     shutil.copytree(resource("fonts"), folder / "fonts")  # Inter stands in for a phone's own font
     with closing(WeekSixSchool(folder / "school", ("A",))) as school:
         await school.seed(print)
+        await school.ask_sample_questions()  # waits for the index
         with start_gateway(school) as url:
             _student, pairing = await enable_home_access(school, url)
             async with open_phone(

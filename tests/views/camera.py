@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from PySide6.QtCore import QPoint
-from PySide6.QtGui import QColor, QPainter
 from PySide6.QtWidgets import QDialog, QWidget
 
 from lms_desktop.views.screen.page import Route
@@ -30,16 +28,10 @@ class Camera:
         self._views: list[QWidget] = []
 
     def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
-        """Save a screenshot of `widget`, with `dialog` centred over it."""
+        """Save a screenshot of `widget`, or of the `dialog` that is open over it."""
         if self._name_filters and not any(part in name for part in self._name_filters):
             return
-        image = grab(widget)
-        if dialog is not None:
-            painter = QPainter(image)
-            painter.fillRect(widget.rect(), QColor(0, 0, 0, 96))
-            offset = widget.rect().center() - dialog.rect().center()
-            painter.drawPixmap(QPoint(offset.x(), offset.y()), dialog.grab())
-            painter.end()
+        image = grab(widget if dialog is None else dialog)
         target = self._folder / f"{name}.png"
         target.parent.mkdir(parents=True, exist_ok=True)
         if not image.save(str(target)):
@@ -64,12 +56,12 @@ class Camera:
         self._views.clear()
 
     async def capture_dialog(self, name: str, window: AppWindow, dialog: QDialog) -> None:
-        """Open a dialog, capture it over its window and close it."""
+        """Open a dialog, capture it and close it."""
         dialog.open()
         await self.capture_open_dialog(name, window, dialog.objectName())
 
     async def capture_open_dialog(self, name: str, window: AppWindow, dialog_name: str) -> None:
-        """Wait for an opening dialog to load, capture it over its window and close it."""
+        """Wait for an opening dialog to load, capture it and close it."""
         await wait_until_shown(lambda: find_loaded_dialog(window, dialog_name) is not None)
         dialog = find_loaded_dialog(window, dialog_name)
         assert dialog is not None
