@@ -54,7 +54,7 @@ def test_the_prepared_key_is_the_real_argon2id_output() -> None:
     assert derive_key(normalise_passphrase(PASSPHRASE.text), PASSPHRASE.salt, KdfParams()) == PASSPHRASE.key
 
 
-def test_no_two_students_hand_in_the_same_file() -> None:
+def test_no_two_students_submit_the_same_file() -> None:
     for write in (answers.write_steps, answers.write_handshakes, answers.write_search, halving.write_halving):
         assert len({write(student.username).data for student in CLASS}) == len(CLASS)
 

@@ -1,4 +1,4 @@
-"""What the students hand in for the first three assignments, from the best answer to the weakest."""
+"""What the students submit for the first three assignments, from the best answer to the weakest."""
 
 import random
 from typing import Final

@@ -6,9 +6,9 @@ from lms_desktop.client.courses import drafts
 from lms_desktop.demo.content.homework import (
     Homework,
     StudentWork,
-    hand_in,
     publish_reading,
     publish_worksheet,
+    submit_homework,
 )
 from lms_desktop.demo.content.lab_group import seed_lab_group
 from lms_desktop.demo.content.plan import seed_light_week
@@ -47,5 +47,5 @@ def schedule(term: Term, classroom: Classroom, assistant: int) -> None:
     term.at(third, publish_worksheet, classroom, _SAMPLE["assignments"][1], school_time(10, "12:00"))
     group = [classroom.students[username].person.number for username in STUDENTS[:4]]
     term.at(third, seed_lab_group, instructor, course, assistant, group)
-    term.at(school_time(-1, "13:10"), hand_in, classroom, _PROFILE, ["zofia"])
-    term.at(school_time(-1, "14:05"), hand_in, classroom, _PROFILE, ["kofi"])
+    term.at(school_time(-1, "13:10"), submit_homework, classroom, _PROFILE, ["zofia"])
+    term.at(school_time(-1, "14:05"), submit_homework, classroom, _PROFILE, ["kofi"])

@@ -1,4 +1,4 @@
-"""The life of a demo assignment: it is published, handed in over some days, graded and released."""
+"""The life of a demo assignment: it is published, submitted over some days, graded and released."""
 
 import hashlib
 import random
@@ -26,9 +26,9 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import MINUTE
 
 DUE_AT: Final = "17:00"
-_HAND_IN_TIMES: Final = ((-2, "15:40"), (-1, "11:25"), (-1, "19:50"), (0, "10:15"), (0, "16:35"))
+_SUBMISSION_TIMES: Final = ((-2, "15:40"), (-1, "11:25"), (-1, "19:50"), (0, "10:15"), (0, "16:35"))
 """Days from the due date, and times. The students who share one submit concurrently, which is faster."""
-_NOT_HANDED_IN: Final = "I have not received this. Come and see me if you are stuck."
+_MISSING_FEEDBACK: Final = "I have not received this. Come and see me if you are stuck."
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +54,7 @@ class Homework:
     Attributes:
         write: Returns a student's work.
         late: By how many days these students miss the due date.
-        missing: They hand in nothing.
+        missing: They submit nothing.
         exempt: The reasons why these students need not hand anything in.
     """
 
@@ -106,14 +106,16 @@ def schedule_submissions(term: Term, classroom: Classroom, homework: Homework) -
     for username, reason in homework.exempt.items():
         term.at(school_time(homework.due_day - 1, "09:30"), _exempt, classroom, homework, username, reason)
     for username, days in homework.late.items():
-        term.at(school_time(homework.due_day + days, "08:20"), hand_in, classroom, homework, [username])
+        term.at(
+            school_time(homework.due_day + days, "08:20"), submit_homework, classroom, homework, [username]
+        )
     others = {*homework.late, *homework.missing, *homework.exempt}
     punctual = [username for username in classroom.students if username not in others]
     chance = random.Random(homework.title)
     chance.shuffle(punctual)
-    for index, (day, clock) in enumerate(_HAND_IN_TIMES):
+    for index, (day, clock) in enumerate(_SUBMISSION_TIMES):
         time_ms = school_time(homework.due_day + day, clock) + chance.randrange(20) * MINUTE
-        term.at(time_ms, hand_in, classroom, homework, punctual[index :: len(_HAND_IN_TIMES)])
+        term.at(time_ms, submit_homework, classroom, homework, punctual[index :: len(_SUBMISSION_TIMES)])
 
 
 async def _exempt(classroom: Classroom, homework: Homework, username: str, reason: str) -> None:
@@ -126,7 +128,7 @@ async def _exempt(classroom: Classroom, homework: Homework, username: str, reaso
     )
 
 
-async def hand_in(classroom: Classroom, homework: Homework, usernames: Sequence[str]) -> None:
+async def submit_homework(classroom: Classroom, homework: Homework, usernames: Sequence[str]) -> None:
     """Submit these students' work, and wait until it is accepted."""
     assignment = classroom.assignments[homework.title]
 
@@ -159,7 +161,7 @@ async def save_grades(classroom: Classroom, homework: Homework, usernames: Colle
         if row.exempt:
             return None
         if not row.versions:
-            return GradeContent(0, _NOT_HANDED_IN)
+            return GradeContent(0, _MISSING_FEEDBACK)
         work = homework.write(usernames_by_id[row.student])
         if grading_list.rubric is None:
             return GradeContent(work.points, work.feedback)

@@ -196,7 +196,11 @@ class WorkspacePanel(QWidget):
         self._submit.setVisible(is_started and self._can_submit)
         self._code.set_file_names(list(workspace.listing.files))
         self._code.setVisible(is_started)
-        content = workspace.row.content
+        self._update_prominence(is_started=is_started)
+
+    def _update_prominence(self, *, is_started: bool) -> None:
+        """Decide how much of the panel shows, and whether it has the page's primary action."""
+        content = self.workspace.row.content
         has_code = content.files is not None and any(
             file.name.endswith(".py") for file in content.files.files
         )
