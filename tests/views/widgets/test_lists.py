@@ -102,7 +102,10 @@ def test_rows_keep_their_height_in_short_window(context, qtbot) -> None:
     page._stack.setCurrentWidget(page._content)
     qtbot.waitUntil(lambda: all(row.isVisible() for row in page.findChildren(RowButton)))
     qtbot.waitUntil(
-        lambda: all(row.height() >= row.sizeHint().height() for row in page.findChildren(RowButton))
+        lambda: all(
+            row.height() >= row.layout().heightForWidth(row.width()) > 0
+            for row in page.findChildren(RowButton)
+        )
     )
 
 
