@@ -312,12 +312,13 @@ def test_ticking_another_course_shows_its_dates_and_changes_the_button(omar: Act
 
 def test_link_in_the_version_history_opens_its_item(omar: Actor) -> None:
     fill(omar, "a b")
-    link = QUrl(f"item:{row_of(omar, 'b').item.plan_id}")
+    target = row_of(omar, "b").item
+    link = QUrl(f"item:{target.plan_id}")
     trigger_menu_item(omar, f"{row_of(omar, 'a').name}.more", "Version history")
     omar.settle()
     omar.press("versions.open")
     omar.page.file.view.anchorClicked.emit(link)
-    omar.wait_until(lambda: omar.page.route.title == "b")
+    omar.wait_until(lambda: (omar.page.route.name, omar.page.route.key) == ("material", target.record))
 
 
 def test_quiz_fits_a_window_that_becomes_narrow(omar: Actor, open_app) -> None:
