@@ -284,11 +284,11 @@ def test_crashed_upload_is_retried(tmp_path: Path) -> None:
             node = await nodes.follower()
             request, broken = node.endpoint.transport.request, set()
 
-            async def break_once(machine: int, rpc: Request[ResponseT], timeout_s: float) -> ResponseT:
+            async def break_once(machine: int, rpc: Request[ResponseT], *args: Any) -> ResponseT:
                 if isinstance(rpc, StoreBlob) and machine not in broken:
                     broken.add(machine)
                     raise RuntimeError("a bug")
-                return await request(machine, rpc, timeout_s)
+                return await request(machine, rpc, *args)
 
             node.endpoint.transport.request = break_once  # type: ignore[method-assign, assignment]
             envelope, name = make_submission(nodes.school, node, nodes.school.alice, bytes(500_000))

@@ -38,16 +38,19 @@ class PeerSelector:
         """Return whether the peer is out of backoff."""
         return time.monotonic() >= self._backoff_until.get(machine, 0.0)
 
-    async def request(self, machine: int, request: Request[ResponseT]) -> ResponseT:
+    async def request(
+        self, machine: int, request: Request[ResponseT], on_progress: Callable[[int], None] | None = None
+    ) -> ResponseT:
         """Send a request and return the response.
+
+        `on_progress` is called with the number of bytes of the encoded response that have arrived so far.
 
         Raises:
             PeerError: The request failed. The peer is put into backoff.
         """
+        timeout_s = self._transport.timeouts.transfer_request_timeout_s
         try:
-            return await self._transport.request(
-                machine, request, self._transport.timeouts.transfer_request_timeout_s
-            )
+            return await self._transport.request(machine, request, timeout_s, on_progress)
         except PeerError as error:
             busy_s = BUSY_BACKOFF_S * (1 + self.rng.random())
             self.back_off(machine, busy_s if error.code == "busy" else self._backoff_s)

@@ -268,13 +268,20 @@ class RpcClient:
         self._sent: set[int] = set()
         self._last_call_id = 0
 
-    async def request(self, header: bytes, request: Request[ResponseT], timeout_s: float) -> ResponseT:
+    async def request(
+        self,
+        header: bytes,
+        request: Request[ResponseT],
+        timeout_s: float,
+        on_progress: Callable[[int], None] | None = None,
+    ) -> ResponseT:
         """Send a request and wait for its response.
 
         Args:
             header: This node's encoded header frame.
             request: The request, whose type determines the response type.
             timeout_s: Covers both connecting and waiting for the response.
+            on_progress: Called with the number of bytes of the response that have arrived so far.
 
         Raises:
             PeerError: The request was rejected or timed out, or the connection closed.
@@ -297,7 +304,10 @@ class RpcClient:
                         break
                 self._sent.add(call_id)
                 self._reader.recheck()
-                return decode_response(request, await future)
+                response = await future
+                if on_progress is not None:
+                    on_progress(len(response))
+                return decode_response(request, response)
         except TimeoutError:
             code, problem = (
                 ("timeout", N_("The other computer did not respond within {seconds} s"))
@@ -647,7 +657,13 @@ class PeerTransport:
             self._last_connect_at[machine] = self._loop.time()
         return socket
 
-    async def request(self, machine: int, request: Request[ResponseT], timeout_s: float) -> ResponseT:
+    async def request(
+        self,
+        machine: int,
+        request: Request[ResponseT],
+        timeout_s: float,
+        on_progress: Callable[[int], None] | None = None,
+    ) -> ResponseT:
         """Send an RPC to a machine's files port and wait for the response.
 
         A request addressed to this machine calls the handler directly, without a timeout.
@@ -680,7 +696,7 @@ class PeerTransport:
                 machine, self.versions.incompatible[machine], self.versions.local_range
             )
             raise PeerError("no_common_protocol", message)
-        return await client.request(self._header_frames[version], request, timeout_s)
+        return await client.request(self._header_frames[version], request, timeout_s, on_progress)
 
     def _reconnect_now(self, machine: int) -> None:
         """Reconnect to a disconnected peer that has just contacted us or may now accept our key.

@@ -40,10 +40,10 @@ def wait_for_all_bitmaps(machine: BlobPeer, holders: int) -> None:
     """Delay the machine's chunk requests until every holder has sent its bitmap."""
     request, responded = machine.transport.request, set[int]()
 
-    async def delayed_request(holder: int, rpc: Request[ResponseT], timeout_s: float) -> ResponseT:
+    async def delayed_request(holder: int, rpc: Request[ResponseT], *args: Any) -> ResponseT:
         if isinstance(rpc, GetChunk):
             await eventually(lambda: len(responded) == holders)
-        response = await request(holder, rpc, timeout_s)
+        response = await request(holder, rpc, *args)
         if isinstance(rpc, GetChunkBitmap):
             responded.add(holder)
         return response
