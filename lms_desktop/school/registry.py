@@ -34,7 +34,7 @@ from lms_desktop.school.machines import (
     lifecycle,  # noqa: F401
     machines,  # noqa: F401
 )
-from lms_desktop.school.people import appearance, people  # noqa: F401
+from lms_desktop.school.people import appearance, erasures, people  # noqa: F401
 from lms_desktop.school.programming import code_tests  # noqa: F401
 from lms_desktop.school.quizzes import bank as item_bank  # noqa: F401
 from lms_desktop.school.quizzes import (

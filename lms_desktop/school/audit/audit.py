@@ -14,6 +14,7 @@ from lms_desktop.school import limits, outcomes
 from lms_desktop.school.home_access.devices import ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import set_erasure_mark
 from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_KINDS, record_label
@@ -22,6 +23,7 @@ from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
     RuleResult,
+    active_rules_version,
     execute_for_entries,
     get_principal,
     is_erasable,
@@ -173,6 +175,8 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
         return RuleResult(effects, Changes.ERASED, audited=False)
     if command.person is not None:
         end_grants(db, "person", command.person)
+        if active_rules_version(db) >= 2:
+            set_erasure_mark(db, command.person, ctx.index)
     return RuleResult(
         effects, ~Changes.NOTHING, person=command.person, count=len(newly_erased), subject=command.reason
     )

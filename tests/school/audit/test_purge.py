@@ -14,6 +14,7 @@ from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.discussions.discussions import ClassAnswer
 from lms_desktop.school.grading.rewrap import StudentRewrap
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.erasures import ErasureStampRow, erasure_mark, get_erasure_stamp
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.records import RecordDelete
 from lms_desktop.school.rules import is_erasable
@@ -260,3 +261,11 @@ def test_only_administrators_erase_a_person(classroom: Classroom) -> None:
     assert world.reject(classroom.bo, Purge((), "Nothing")) is Outcome.INVALID
     world.accept(ADMIN, Purge((), "Asked", ann))
     assert last_erasure_time(world.db, ann) == world.now
+
+
+def test_an_erasure_marks_its_person_with_its_log_index(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(ADMIN, Purge((), "Asked", classroom.ann))
+    assert erasure_mark(world.db, classroom.ann) == world.index
+    assert erasure_mark(world.db, classroom.bo) == 0
+    assert get_erasure_stamp(world.db) == [ErasureStampRow(world.index)]
