@@ -13,7 +13,7 @@ from collections.abc import Coroutine
 from pathlib import Path
 from typing import Any, TypeVar
 
-from tests.campaign.network import Network
+from tests.support.network import Network
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
 REQUEST_TIMEOUT_S = 10.0

@@ -31,7 +31,7 @@ from lms_desktop.trust.primitives import random_bytes
 from tests.bench import etcd
 from tests.campaign.lab import FILES_PORT, PORT, Lab
 from tests.campaign.machines import Machine
-from tests.campaign.network import NamespaceNetwork, Network, can_use_namespaces, pairs
+from tests.support.network import NamespaceNetwork, Network, can_use_namespaces, pairs
 
 COUNT = 3
 WRITE_INTERVAL_S = 0.02

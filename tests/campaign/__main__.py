@@ -14,9 +14,9 @@ import time
 from pathlib import Path
 
 from tests.campaign.lab import ViolationError
-from tests.campaign.network import can_use_namespaces
 from tests.campaign.run import Campaign
 from tests.campaign.soak import SoakTest
+from tests.support.network import can_use_namespaces
 
 
 def main() -> int:

@@ -9,8 +9,8 @@ from random import Random
 from lms_desktop.client.errors import ClientError
 from lms_desktop.node.transport import cluster_file
 from tests.campaign.machines import Machine
-from tests.campaign.network import Network, pairs
 from tests.campaign.schedule import CLOCK_SKEW_MS, CLUSTER_WIDE, LEADER, Fault, FaultKind
+from tests.support.network import Network, Shape, pairs
 
 POLL_INTERVAL_S = 0.5
 DAMAGED_BYTES = 8192
@@ -177,7 +177,7 @@ class FaultInjector:
 
     async def _slow(self, machine: Machine, fault: Fault) -> None:
         async with self._cut(fault, ()):
-            await asyncio.to_thread(self._network.throttle, machine.index)
+            await asyncio.to_thread(self._network.shape, machine.cable, Shape(0.4))
 
     # --- disks and clocks ---
 

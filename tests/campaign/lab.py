@@ -25,7 +25,7 @@ from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import CurveKeys
 from tests.campaign.machines import Machine
-from tests.campaign.network import Network
+from tests.support.network import Network
 
 PORT, FILES_PORT = 47400, 47401
 INITIAL_MACHINES = 3

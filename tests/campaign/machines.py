@@ -3,34 +3,20 @@
 import os
 import shutil
 import signal
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
-from lms_desktop.client.node_client import NodeClient
-from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.node.storage import log_storage
 from tests.campaign.disks import Disk
-from tests.campaign.network import Network
 from tests.node.launcher import node_command
+from tests.support.two_rooms import Computer
 
 SNAPSHOT_INTERVAL = 100
 
 
-class NamespaceClient(NodeClient):
-    """A client for a node that may be in another network namespace."""
-
-    def __init__(self, data: Path, network: Network, index: int) -> None:
-        super().__init__(data)
-        self._network = network
-        self._index = index
-
-    def _run(self) -> None:
-        self._network.enter(self._index)
-        super()._run()
-
-
 @dataclass(slots=True)
-class Machine(DemoNode):
+class Machine(Computer):
     """A demo machine with hooks for fault injection.
 
     Attributes:
@@ -39,8 +25,7 @@ class Machine(DemoNode):
         disruptions: How often `is_disrupted` has been set.
     """
 
-    index: int = field(kw_only=True)
-    network: Network = field(kw_only=True)
+    timeouts: ClientTimeouts = INTERACTIVE
     disk_generation: int = 0
     disruptions: int = 0
     is_disrupted: bool = False
@@ -49,8 +34,7 @@ class Machine(DemoNode):
     image: Path | None = None
 
     def __post_init__(self) -> None:
-        self.link = NamespaceClient(self.data, self.network, self.index)
-        self.link.start()
+        Computer.__post_init__(self)  # `super()` does not work in a dataclass with slots.
         self.set_clock(0)
 
     def set_clock(self, ahead_ms: int) -> None:

@@ -26,10 +26,10 @@ from tests.campaign.guests import RebootingGuest
 from tests.campaign.history import History, Key, Write
 from tests.campaign.lab import FILES_PORT, PORT, Lab, ViolationError
 from tests.campaign.machines import Machine
-from tests.campaign.network import NamespaceNetwork, Network
 from tests.campaign.schedule import Fault, FaultKind, group_overlapping, plan_faults
 from tests.campaign.workload import RecordedSubmission, Workload
 from tests.e2e.lab import has_blob, read_single_file
+from tests.support.network import NamespaceNetwork, Network
 
 CLIENTS = 4
 REPLICATION_TIMEOUT_S = 60.0

@@ -18,8 +18,8 @@ from lms_desktop.protocol.local import ListMachines, StatusChanged
 from tests.campaign.history import History
 from tests.campaign.lab import Lab, ViolationError
 from tests.campaign.machines import Machine
-from tests.campaign.network import Network
 from tests.campaign.workload import Workload
+from tests.support.network import Network
 
 STORAGE_NODES, MACHINE_NAMES = 3, "ABCDEFG"
 STUDENTS, CLIENTS = 3, 2

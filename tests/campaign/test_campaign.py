@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.campaign.network import can_use_namespaces
 from tests.campaign.run import Campaign
 from tests.campaign.schedule import (
     DISK_FAULTS,
@@ -16,6 +15,7 @@ from tests.campaign.schedule import (
     group_overlapping,
     plan_faults,
 )
+from tests.support.network import can_use_namespaces
 
 FAULTS = 12
 PACE = 0.4

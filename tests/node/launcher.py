@@ -20,6 +20,7 @@ from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.transport import local_server, peer_transport
 from lms_desktop.node.transport.sockets import RouterSocket
+from lms_desktop.node.tutoring.service import TutorService
 
 TRIGGER_FILE = "kill-at"
 
@@ -38,6 +39,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
         inject_faults: Signal processes at a trace point. To arm this, write `TRIGGER_FILE` next to the data
             folder, with the trace point, the number of hits to skip, comma-separated process IDs and a signal
             name. The file is deleted before the first signal is sent.
+        tutor_worker: Start the tutor's worker when it is needed, for example to index a new material.
     """
 
     ahead_ms: int = 0
@@ -48,6 +50,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     version: str = ""
     refuse_connections: bool = False
     inject_faults: bool = False
+    tutor_worker: bool = True
 
 
 def node_command(**settings: Any) -> tuple[str, ...]:
@@ -118,6 +121,8 @@ def main(settings: Settings, arguments: list[str]) -> int:
         vars(node).update(__version__=settings.version)
     if settings.refuse_connections:
         vars(peer_transport).update(RouterSocket=_hidden_listener)
+    if not settings.tutor_worker:
+        TutorService._update_desired_worker = lambda self: None  # type: ignore[method-assign]
     if settings.inject_faults:
         data = Path(arguments[arguments.index("--data") + 1])
         options = replace(options, trace=_fault_injector(data.parent / TRIGGER_FILE))
