@@ -29,6 +29,7 @@ NAMES = (
     "exam",
     "failover",
     "gateway",
+    "links",
     "llm",
     "llm_memory",
     "relevance",
@@ -42,7 +43,7 @@ NAMES = (
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__.splitlines()[0])
     parser.add_argument("name", choices=NAMES)
-    parser.add_argument("--quick", action="store_true", help="finish within 50 s")
+    parser.add_argument("--quick", action="store_true", help="finish within 50 s (links: two minutes)")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--folder", type=Path, help="the data to use (answers, checking)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
