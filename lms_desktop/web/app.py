@@ -10,6 +10,7 @@ from typing import Final, Literal
 
 from lms_desktop.client.concurrency import sleep_unless
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, SignInError
+from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.client.home_access.devices import open_device_session, revoke_device
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
 from lms_desktop.client.link import ConnectionChanged, Event
@@ -217,6 +218,7 @@ class App:
             self._secret, self._link = stored.secret, GatewayClient(self._open_socket, self._origin, device)
             self._link.subscribe(self._on_link_event)
         grant = await self._link.connect()
+        set_cluster_clock_offset(self._link.ahead_ms)
         if self._session is None:
             self._session = await open_device_session(self._link, device, grant, self._folder)
         else:

@@ -1,5 +1,6 @@
 """Course and school-wide announcements and their read status. Announcements are not encrypted."""
 
+import asyncio
 from functools import partial
 
 from lms_desktop.client.courses.versions import send_edit
@@ -35,8 +36,9 @@ async def list_own_announcements(session: Session) -> list[AnnouncementRow]:
 
 async def list_recent_announcements(session: Session) -> list[AnnouncementRow]:
     """Return up to ten announcements by other people that are unread or less than a week old."""
-    since = await session.now_ms() - RECENT_WINDOW_MS
-    by_others = [row for row in await list_own_announcements(session) if row.author != session.person.number]
+    now, rows = await asyncio.gather(session.now_ms(), list_own_announcements(session))
+    since = now - RECENT_WINDOW_MS
+    by_others = [row for row in rows if row.author != session.person.number]
     return [row for row in by_others if row.new or row.timestamp > since][:MAX_RECENT_ANNOUNCEMENTS]
 
 

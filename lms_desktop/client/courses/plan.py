@@ -1,5 +1,6 @@
 """Loads a course's plan with the user's drafts or progress."""
 
+import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -241,14 +242,20 @@ async def load_plan(session: Session, course: int) -> Plan:
 async def load_published_plan(session: Session, course: CourseRow) -> Plan:
     """Load the plan as students see it. A draft section appears, unnamed, only if it has published items."""
     user = session.person.number
-    statuses = {}
     if course.is_student:
-        own = await session.query(list_student_statuses, user, await load_accommodations(session))
-        statuses = {status.assignment: status for status in own}
+        accommodations = await load_accommodations(session)  # first, since a gateway needs its permits
+        own, rows = await asyncio.gather(
+            session.query(list_student_statuses, user, accommodations),
+            session.query(list_plan_items, course.course, user),
+        )
+    else:
+        own = []
+        rows = await session.query(list_plan_items, course.course, user)
+    statuses = {status.assignment: status for status in own}
     unlisted = {number for number, status in statuses.items() if not status.is_listed}
     items = []
     section = NO_SECTION
-    for row in await session.query(list_plan_items, course.course, user):
+    for row in rows:
         if row.is_section:
             section = row.plan_id
             items.append(

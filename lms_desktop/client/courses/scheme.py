@@ -1,5 +1,7 @@
 """Loads and stores a course's grading scheme."""
 
+import asyncio
+
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
@@ -48,7 +50,9 @@ def category_changed_error() -> InvalidInputError:
 async def _load_latest(session: Session, course: int) -> tuple[int | None, GradingScheme]:
     if queued := await find_queued_edit(session, f"scheme/{course}", GradingScheme):
         return queued
-    record = await load_record(session, CourseScheme, course=course)
+    record, default = await asyncio.gather(
+        load_record(session, CourseScheme, course=course), load_default_scheme(session, course)
+    )
     if record is None:
-        return None, await load_default_scheme(session, course)
+        return None, default
     return record.row.item, record.content.scheme

@@ -137,9 +137,19 @@ class GradebookLoader:
         """
         viewer = session.person.number
         await session.wait_for_keys()
-        course_row = await get_course(session, course)
-        saved = await load_records(session, CourseScheme, course=course)
-        scheme = saved[0].content.scheme if saved else await load_default_scheme(session, course)
+        is_student = session.person.role is Role.STUDENT
+        course_row, saved, default_scheme, accommodations = await asyncio.gather(
+            get_course(session, course),
+            load_records(session, CourseScheme, course=course),
+            load_default_scheme(session, course),
+            load_accommodations(session),
+        )
+        assignments, manual, grading_list = await asyncio.gather(
+            session.query(list_assignments, course),
+            load_records(session, ManualColumn, course=course),
+            session.query(list_gradebook_students, course, viewer, viewer if is_student else student, former),
+        )
+        scheme = saved[0].content.scheme if saved else default_scheme
         columns = [
             GradeItem(
                 row.content.title,
@@ -149,9 +159,8 @@ class GradebookLoader:
                 row.content.scale,
                 row.archived,
             )
-            for row in await session.query(list_assignments, course)
+            for row in assignments
         ]
-        manual = await load_records(session, ManualColumn, course=course)
         columns += [
             GradeItem(
                 record.content.title,
@@ -164,8 +173,6 @@ class GradebookLoader:
         ]
         columns = [item for item in columns if complete or item.is_visible]
         columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
-        only = viewer if session.person.role is Role.STUDENT else student
-        grading_list = await session.query(list_gradebook_students, course, viewer, only, former)
         lines = tuple(
             GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
         )
@@ -173,13 +180,12 @@ class GradebookLoader:
             course_row, scheme, saved[0].row.item if saved else None, tuple(columns), lines, include_drafts
         )
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
-        is_student = session.person.role is Role.STUDENT
         rubrics = (
             []
             if is_student
             else await load_records(session, AssignmentRubric, course=course, published_only=True)
         )
-        return cls(session, book, await load_accommodations(session), marks, rubrics, complete=complete)
+        return cls(session, book, accommodations, marks, rubrics, complete=complete)
 
     @property
     def batch_size(self) -> int:
@@ -196,20 +202,20 @@ class GradebookLoader:
         """
         items = self.book.columns[:columns]
         students = tuple(line.student for line in lines)
-        cells = await self._load_assignment_cells(
-            students, items, check_files=columns is None and not self._complete
+        cells, manual_cells, now, counts = await asyncio.gather(
+            self._load_assignment_cells(students, items, check_files=columns is None and not self._complete),
+            self._load_manual_cells(students, items),
+            self._session.now_ms(),
+            self._session.query(list_read_counts, self.book.course.course, students),
         )
-        if items[-1].assignment is None:
-            cells |= await self._load_manual_cells(students)
+        cells |= manual_cells
         loaded = [
             line._replace(cells=tuple(cells.get((line.student, item.id), _EMPTY_CELL) for item in items))
             for line in lines
         ]
-        now = await self._session.now_ms()
         loaded = [calculate_line(self.book, line, now) for line in loaded]
         if columns is not None:
             return [line._replace(total=None) for line in loaded]
-        counts = await self._session.query(list_read_counts, self.book.course.course, students)
         read = {row.student: row.read for row in counts}
         return [line._replace(read=read.get(line.student, 0)) for line in loaded]
 
@@ -324,7 +330,9 @@ class GradebookLoader:
             row.submission: row.submitted for row in await self._session.query(list_submission_times, graded)
         }
 
-    async def _load_manual_cells(self, students: tuple[int, ...]) -> Cells:
+    async def _load_manual_cells(self, students: tuple[int, ...], items: Sequence[GradeItem]) -> Cells:
+        if items[-1].assignment is not None:  # manual columns come last
+            return {}
         rows = await self._session.query(list_manual_grades, self.book.course.course, students)
         latest = {(row.student, row.slot): row for row in rows if row.is_released or not self._as_student}
         released = {(row.student, row.slot): row for row in rows if row.is_released}

@@ -1,5 +1,7 @@
 """A student's own list of grades."""
 
+import asyncio
+
 from msgspec.structs import asdict
 
 from lms_desktop.client.courses.granted_time import excuse_granted_time
@@ -8,7 +10,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.scores import load_late_penalty, load_own_grade
+from lms_desktop.client.submissions.scores import OwnGrade, count_own_grades
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,
 )
@@ -41,15 +43,18 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
         CannotDecryptError: A grade cannot be decrypted.
     """
     viewer = session.person.number
-    rows = {row.grade: row for row in await session.query(list_student_grades, viewer)}
-    statuses = await session.query(list_student_statuses, viewer, await load_accommodations(session))
+    released, accommodations = await asyncio.gather(
+        session.query(list_student_grades, viewer), load_accommodations(session)
+    )
+    rows = {row.grade: row for row in released}
+    statuses = await session.query(list_student_statuses, viewer, accommodations)
+    statuses = await excuse_granted_time(session, statuses)
+    graded = [(rows[status.released], status) for status in statuses if status.released in rows]
+    counted = await count_own_grades(session, graded)
+    grades = {status.assignment: grade for (_row, status), grade in zip(graded, counted, strict=True)}
     entries = []
-    for status in await excuse_granted_time(session, statuses):
-        content = GradeContent()
-        penalty = 0
-        if row := rows.get(status.released or 0):
-            content = await load_own_grade(session, row, status)
-            penalty = await load_late_penalty(session, row, status)
+    for status in statuses:
+        content, penalty = grades.get(status.assignment, OwnGrade(GradeContent()))
         if status.is_listed:
             entries.append(StudentGradeEntry(**asdict(status), content=content, late_penalty=penalty))
     return tuple(entries)

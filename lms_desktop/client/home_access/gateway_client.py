@@ -145,6 +145,7 @@ class GatewayClient(Link):
 
     Attributes:
         problem: Why it is not connected. None while connected and during the first attempt.
+        ahead_ms: How far the gateway's clock was ahead of this device's when it last connected.
     """
 
     def __init__(
@@ -157,7 +158,7 @@ class GatewayClient(Link):
         self._device = device
         self._grant: GrantRow | None = None
         self._permits = PresentPermits(())
-        self._ahead_ms = 0
+        self.ahead_ms = 0
         self._control = _Channel()
         self._files = _Channel()
         self._chunk_lock = asyncio.Lock()  # so that a chunk's timeout excludes the wait for earlier ones
@@ -205,7 +206,7 @@ class GatewayClient(Link):
         if type(request) not in (PutChunk, FetchChunk):
             response = _unwrap(request, await self._exchange(self._control, request, timeout_s))
             if isinstance(response, NodeStatus):  # the clock to correct is this device's, not the node's
-                return cast(ResponseT, replace(response, ahead_ms=self._ahead_ms))
+                return cast(ResponseT, replace(response, ahead_ms=self.ahead_ms))
             return response
         async with self._chunk_lock:
             return _unwrap(request, await self._exchange(self._files, request, timeout_s))
@@ -268,7 +269,7 @@ class GatewayClient(Link):
     async def _serve(self, channel: _Channel) -> None:
         """Sign in, resend pending calls and deliver replies. Ends only by raising."""
         async with open_connection(self._open_socket, self.timeouts.handshake_s) as (socket, challenge):
-            self._ahead_ms = round((challenge.time_ms / 1000 - time.time()) / 60) * 60_000
+            self.ahead_ms = round((challenge.time_ms / 1000 - time.time()) / 60) * 60_000
             proof = DeviceProof(self._device.public, challenge.nonce, self._origin)
             signed = proof.sign(challenge.cluster_id, self._device.signing)
             request = SignIn(min(PROTOCOLS[1], challenge.highest), signed.raw)

@@ -1,5 +1,7 @@
 """The points that a grade is worth, given the current maximum, due date and late policy."""
 
+import asyncio
+from collections.abc import Sequence
 from typing import NamedTuple, Self
 
 from msgspec.structs import replace
@@ -78,40 +80,69 @@ class Score(NamedTuple):
         return any(count_late_days(late, due, time, granted) for time in times)
 
 
-async def load_own_grade(session: Session, row: GradeRow, status: SubmissionStatusRow) -> GradeContent:
-    """Like `decrypt_own_grade`, with the points that the gradebook shows."""
-    stored = decrypt_own_grade(session, row)
+class OwnGrade(NamedTuple):
+    """A student's decrypted grade, with the points that the gradebook shows.
+
+    `late_penalty` is the hundredths of a point that the course total deducts from them.
+    """
+
+    content: GradeContent
+    late_penalty: int = 0
+
+
+async def count_own_grades(
+    session: Session, grades: Sequence[tuple[GradeRow, SubmissionStatusRow]]
+) -> list[OwnGrade]:
+    """Decrypt the signed-in student's released grades, and apply their courses' late policies.
+
+    Raises:
+        CannotDecryptError: A grade, or the extra time that its deduction depends on, cannot be decrypted.
+    """
+    if not grades:
+        return []
+    submissions = tuple(row.submission for row, _status in grades if row.submission)
+    courses = list({status.course for _row, status in grades})
+    rows, schemes = await asyncio.gather(
+        session.query(list_submission_times, submissions),
+        asyncio.gather(*(load_scheme(session, course) for course in courses)),
+    )
+    times = {row.submission: row.submitted for row in rows}
+    policies = {course: scheme.late for course, scheme in zip(courses, schemes, strict=True)}
+    excused = [
+        status.assignment
+        for _row, status in grades
+        if policies[status.course].per_day and policies[status.course].excuses_granted_time
+    ]
+    granted = await load_granted_time(session, excused, [session.person.number])
+    return [
+        _count_grade(
+            decrypt_own_grade(session, row),
+            times.get(row.submission or 0),
+            status,
+            policies[status.course],
+            granted.get((status.assignment, status.student), NO_GRANTED_TIME),
+        )
+        for row, status in grades
+    ]
+
+
+def _count_grade(
+    stored: GradeContent,
+    submitted: int | None,
+    status: SubmissionStatusRow,
+    late: LatePolicy,
+    granted: GrantedTime,
+) -> OwnGrade:
     grade = stored.at_scale(status.scale)
-    score = Score.of(stored, stored.scale, None)
-    if score is None or not score.others:
-        return grade
-    late = (await load_scheme(session, status.course)).late
-    return replace(grade, points=(await _count(session, score, status, late))[0])
-
-
-async def load_late_penalty(session: Session, row: GradeRow, status: SubmissionStatusRow) -> int:
-    """Return the hundredths of a point that the total deducts from the grade of `load_own_grade`."""
-    stored = decrypt_own_grade(session, row)
-    times = await session.query(list_submission_times, (row.submission,)) if row.submission else []
-    score = Score.of(stored, stored.scale, times[0].submitted if times else None)
-    if score is None or status.exempt:
-        return 0
-    late = (await load_scheme(session, status.course)).late
-    points, days = await _count(session, score, status, late)
-    return late.penalty(points, status.points, days)
-
-
-async def _count(
-    session: Session, score: Score, status: SubmissionStatusRow, late: LatePolicy
-) -> tuple[int, int]:
-    granted = NO_GRANTED_TIME
-    if late.per_day and late.excuses_granted_time:
-        loaded = await load_granted_time(session, [status.assignment], [status.student])
-        granted = loaded.get((status.assignment, status.student), granted)
+    score = Score.of(stored, stored.scale, submitted)
+    if score is None or (status.exempt and not score.others):
+        return OwnGrade(grade)
     if score.has_unknown_deduction(status.enforced_due, late, granted):
         raise CannotDecryptError(
             _("The late deduction cannot be calculated."),
             location=status.title,
             hint=_("Ask an instructor to restore access to your earlier work."),
         )
-    return score.counted(status.scale, status.points, status.enforced_due, late, granted)
+    points, days = score.counted(status.scale, status.points, status.enforced_due, late, granted)
+    penalty = 0 if status.exempt else late.penalty(points, status.points, days)
+    return OwnGrade(replace(grade, points=points) if score.others else grade, penalty)

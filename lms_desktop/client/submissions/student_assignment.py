@@ -1,5 +1,6 @@
 """A student's view of one assignment: due date, submissions and grade."""
 
+import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -13,7 +14,7 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
-from lms_desktop.client.submissions.scores import load_late_penalty, load_own_grade
+from lms_desktop.client.submissions.scores import count_own_grades
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
@@ -101,29 +102,36 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
     Raises:
         InvalidInputError: The assignment does not exist, or the student is not enrolled in its course.
     """
-    row = await get_assignment(session, assignment)
     student = session.person.number
-    override_set = await load_overrides(session)
-    statuses = await session.query(get_student_status, assignment, student, override_set.accommodations)
+    row, override_set, now = await asyncio.gather(
+        get_assignment(session, assignment), load_overrides(session), session.now_ms()
+    )
+    statuses, versions = await asyncio.gather(
+        session.query(get_student_status, assignment, student, override_set.accommodations),
+        session.query(list_submission_versions, assignment, student, override_set.accommodations),
+    )
     if not statuses:
         raise InvalidInputError(
             _("You are not enrolled in this assignment's course."), location=row.content.title
         )
-    versions = await session.query(list_submission_versions, assignment, student, override_set.accommodations)
-    statuses = await excuse_granted_time(session, statuses)
-    versions = await excuse_granted_time(session, versions)
+    committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
+    statuses, versions, pending, grade = await asyncio.gather(
+        excuse_granted_time(session, statuses),
+        excuse_granted_time(session, versions),
+        _pending_submissions(session, assignment, committed_ids),
+        load_released_grade(session, statuses[0]),
+    )
     conflicting = find_conflicting_version(versions)
     override = override_set.effective.get((assignment, student))
-    committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
     return AssignmentDetails(
         row,
-        StudentDeadline(statuses[0], row.content.due, await session.now_ms(), session.zone),
+        StudentDeadline(statuses[0], row.content.due, now, session.zone),
         override.content.extension_reason if override else "",
         override.content.exemption_reason if override else "",
         tuple(versions),
         None if conflicting is None else conflicting.number,
-        await _pending_submissions(session, assignment, committed_ids),
-        await load_released_grade(session, statuses[0]),
+        pending,
+        grade,
     )
 
 
@@ -219,18 +227,22 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
     """
     if status.released is None:
         return None
-    history = await session.query(list_released_grade_history, status.assignment, session.person.number)
+    history, annotated_versions = await asyncio.gather(
+        session.query(list_released_grade_history, status.assignment, session.person.number),
+        _annotated_versions(session, status),
+    )
     for position, row in enumerate(history):
         if row.grade == status.released:
-            has_earlier_grade = any(grade.submission == row.submission for grade in history[position + 1 :])
+            has_earlier_grade = any(old.submission == row.submission for old in history[position + 1 :])
+            (grade,) = await count_own_grades(session, [(row, status)])
             return ReleasedGrade(
                 row,
-                await load_own_grade(session, row, status),
+                grade.content,
                 status.points,
                 row.correction or has_earlier_grade,
-                await _annotated_versions(session, status),
+                annotated_versions,
                 status.grading,
-                await load_late_penalty(session, row, status),
+                grade.late_penalty,
                 is_for_earlier_version=row.submission is not None
                 and status.submission not in (None, row.submission),
             )
@@ -246,10 +258,11 @@ async def load_released_annotations(session: Session, *, course: int, assignment
 
 
 async def _annotated_versions(session: Session, status: SubmissionStatusRow) -> tuple[SubmissionRow, ...]:
-    annotations = await load_released_annotations(session, course=status.course, assignment=status.assignment)
-    if not (annotated := {annotation.submission for annotation in annotations}):
-        return ()
-    versions = await session.query(list_submission_versions, status.assignment, status.student, ())
+    annotations, versions = await asyncio.gather(
+        load_released_annotations(session, course=status.course, assignment=status.assignment),
+        session.query(list_submission_versions, status.assignment, status.student, ()),
+    )
+    annotated = {annotation.submission for annotation in annotations}
     return tuple(version for version in versions if version.submission in annotated)
 
 

@@ -1,8 +1,10 @@
 """An assignment with the student's grade, submissions and receipts."""
 
+import asyncio
 from collections.abc import Sequence
 
-from lms_desktop.assessment.rubrics import RubricAssessment
+from lms_desktop.assessment.rubrics import Rubric, RubricAssessment
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.file_requirements import format_hints, format_requirements
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
@@ -17,6 +19,7 @@ from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.client.submissions.receipts import describe_collection, load_arrival_receipt, load_receipt
 from lms_desktop.client.submissions.submit import list_rejected_submissions
 from lms_desktop.i18n import _
+from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.trust.receipts import ArrivalReceipt
@@ -51,7 +54,11 @@ from lms_desktop.wire import encode
 
 async def show(app: App, assignment: int) -> Element:
     session = await app.session()
-    details = await api.load_assignment_details(session, assignment=assignment)
+    details, rubric, rejected = await asyncio.gather(
+        api.load_assignment_details(session, assignment=assignment),
+        _load_rubric(session, assignment),
+        list_rejected_submissions(session),
+    )
     course = details.row.course
     content = details.row.content
     deadline = details.deadline
@@ -59,7 +66,7 @@ async def show(app: App, assignment: int) -> Element:
     files = FilesAddress(Origin.ATTACHMENTS, assignment)
     is_quiz = details.row.quiz is not None
     assessment = grade.content.rubric if grade else None
-    if assessment is None and (rubric := await load_rubric(session, course=course, assignment=assignment)):
+    if assessment is None and rubric:
         assessment = RubricAssessment(rubric)
     fallback = _("See the attachments.") if content.files else _("No instructions.")
     instructions = card(
@@ -75,7 +82,7 @@ async def show(app: App, assignment: int) -> Element:
     work = (
         banner(_("Quizzes are taken and reviewed on a school computer."))
         if is_quiz
-        else await _work(app, details)
+        else await _work(app, details, rejected)
     )
     due = format_due(deadline.status.due, session.zone, deadline.now) if deadline.status.is_assigned else ""
     badge = pill(_("Submitted"), "success") if details.pending else pill(*labels.assignment_badge(details))
@@ -90,6 +97,11 @@ async def show(app: App, assignment: int) -> Element:
     )
 
 
+async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
+    course = (await get_assignment(session, assignment)).course
+    return await load_rubric(session, course=course, assignment=assignment)
+
+
 async def mark_seen(app: App, *, assignment: str) -> None:
     session = await app.session()
     details = await api.load_assignment_details(session, assignment=int(assignment))
@@ -97,12 +109,12 @@ async def mark_seen(app: App, *, assignment: str) -> None:
     await api.mark_grade_seen(session, assignment=int(assignment))
 
 
-async def _work(app: App, details: api.AssignmentDetails) -> Content:
+async def _work(app: App, details: api.AssignmentDetails, rejected: Sequence[OutboxItem]) -> Content:
     session = await app.session()
     assignment = details.row.assignment
     current = details.current_version
     content: list[Content] = []
-    for item in await list_rejected_submissions(session):
+    for item in rejected:
         if not details.pending and await api.get_outbox_assignment(session, item) == assignment:
             content = [
                 banner(_("Not submitted: {reason}").format(reason=rejection_error(item, "")), "danger")

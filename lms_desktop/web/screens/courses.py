@@ -1,5 +1,7 @@
 """The list of courses, a course's plan, and its pages, files and links."""
 
+import asyncio
+
 from lms_desktop.client.courses.course import get_material, list_courses, open_material
 from lms_desktop.client.courses.plan import PlanItem, count_progress, load_plan
 from lms_desktop.client.courses.versions import get_stored_files
@@ -47,8 +49,7 @@ def course_row(course: CourseRow, route: str = "course", symbol: str = "book") -
 
 async def show(app: App, course: int) -> Element:
     session = await app.session()
-    plan = await load_plan(session, course)
-    received = await list_received(session)
+    plan, received = await asyncio.gather(load_plan(session, course), list_received(session))
     labels = PlanLabels(plan, session.zone, True, plan.next_item(now_ms()))
     content = plan.course.content
     groups: list[tuple[Content, list[Element]]] = [(None, [])]

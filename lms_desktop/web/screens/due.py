@@ -43,9 +43,17 @@ async def show(app: App) -> Element:
     student = session.person.number
     now = now_ms()
     zone = session.zone
-    accommodations = await load_accommodations(session)
-    received = await list_received(session)
-    courses = await session.query(list_courses, student)
+    accommodations, received, courses, recent = await asyncio.gather(
+        load_accommodations(session),
+        list_received(session),
+        session.query(list_courses, student),
+        list_recent_announcements(session),
+    )
+    outstanding, with_grades, quizzes = await asyncio.gather(
+        session.query(list_outstanding_assignments, student, now, accommodations),
+        session.query(list_graded_assignments, student, accommodations),
+        _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
+    )
     colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
 
     def entry(status: SubmissionStatusRow, detail: str, symbol: str, *badges: Content) -> Element:
@@ -56,8 +64,6 @@ async def show(app: App) -> Element:
         )
 
     groups: dict[str, list[Element]] = {}
-    outstanding = await session.query(list_outstanding_assignments, student, now, accommodations)
-    quizzes = await _list_quizzes(session, {status.course for status in outstanding})
     for status in outstanding:
         if status.assignment not in received:
             due = format_due(status.due, zone, now)
@@ -75,13 +81,12 @@ async def show(app: App) -> Element:
             )
     graded = [
         entry(status, "", "grades", pill(_("New grade"), "accent"))
-        for status in await session.query(list_graded_assignments, student, accommodations)
+        for status in with_grades
         if status.has_unread_grade
     ]
     work = [rows(*group) for group in groups.items()] or [
         empty("check-circle", _("Nothing is due right now."))
     ]
-    recent = await list_recent_announcements(session)
     unread = announcement_rows(session, (item for item in recent if item.new))
     news = rows(_("What's new"), [*graded[:MAX_NEW_GRADES], *unread])
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
@@ -101,7 +106,8 @@ async def show(app: App) -> Element:
 async def list_received(session: Session) -> set[int | None]:
     """Return the assignments whose submission is at school but not yet in the ledger, as at night."""
     items = [item for item in await session.pending() if item.kind == Submission.KIND]
-    return {await get_outbox_assignment(session, item) for item in items if not item.state.is_settled}
+    waiting = [item for item in items if not item.state.is_settled]
+    return set(await asyncio.gather(*(get_outbox_assignment(session, item) for item in waiting)))
 
 
 async def _list_quizzes(session: Session, courses: set[int]) -> set[int]:

@@ -1,5 +1,7 @@
 """Released grades with their feedback and rubrics, and course totals."""
 
+import asyncio
+
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.courses.course import list_courses
@@ -47,8 +49,7 @@ from lms_desktop.web.screens.files import FilesAddress, Origin, list_files
 
 async def show_all(app: App) -> Element:
     session = await app.session()
-    entries = await own_grades.load_own_grades(session)
-    received = await list_received(session)
+    entries, received = await asyncio.gather(own_grades.load_own_grades(session), list_received(session))
 
     def grade_row(entry: own_grades.StudentGradeEntry) -> Element:
         badge = (
@@ -67,9 +68,10 @@ async def show_all(app: App) -> Element:
 
 async def totals(app: App) -> Element | None:
     session = await app.session()
+    courses = await list_courses(session)
+    books = await asyncio.gather(*(load_gradebook(session, course=course.course) for course in courses))
     entries = []
-    for course in await list_courses(session):
-        book = await load_gradebook(session, course=course.course)
+    for course, book in zip(courses, books, strict=True):
         href = link("course-grades", course.course)
         colour = course_class(course.course, course.content.colour)
         for line in book.lines:

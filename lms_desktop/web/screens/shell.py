@@ -5,7 +5,6 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.i18n import N_, _
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
@@ -45,7 +44,6 @@ async def show(app: App, *, route: str) -> Element:
         arguments = inspect.signature(function).bind(app, *map(_parse_id, parts)).args
     except (KeyError, TypeError, ValueError):
         raise not_found_error() from None
-    set_cluster_clock_offset((await (await app.session()).status()).ahead_ms)
     try:
         return await function(*arguments)
     except InvalidInputError as error:  # The app's advice, to wait for this computer to sync, does not apply.
