@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
+from collections.abc import Iterator
+from contextvars import ContextVar
 
 from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
 from lms_desktop.school import deadlines
@@ -12,6 +15,7 @@ MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
 
 _clock_offset_ms = 0
+_is_for_later = ContextVar("is_for_later", default=False)
 
 
 def set_cluster_clock_offset(offset_ms: int) -> None:
@@ -25,12 +29,31 @@ def now_ms() -> int:
     return time.time_ns() // 1_000_000 + _clock_offset_ms
 
 
+@contextlib.contextmanager
+def absolute_dates() -> Iterator[None]:
+    """Word text for reading on another day: with dates instead of "today", and without the time left."""
+    token = _is_for_later.set(True)
+    try:
+        yield
+    finally:
+        _is_for_later.reset(token)
+
+
+def format_unsubmitted(due: int, zone: str, now_ms: int) -> str:
+    """Return the status of work that is not submitted, which is normally the time left."""
+    if due == NO_DUE_DATE or _is_for_later.get():
+        return _("not submitted")
+    return deadlines.format_time_left(due, now_ms, zone)
+
+
 def format_day(ms: int, zone: str, now_ms: int) -> str:
     """Format as "today", "tomorrow", "yesterday" or "Fri 27 Nov", adding the year if it differs."""
     moment = to_local(ms, zone)
     now = to_local(now_ms, zone)
     relative = {0: _("today"), 1: _("tomorrow"), -1: _("yesterday")}.get((moment.date() - now.date()).days)
-    return relative or format_short_date(moment, year=moment.year != now.year)
+    if relative and not _is_for_later.get():
+        return relative
+    return format_short_date(moment, year=moment.year != now.year)
 
 
 def format_full_date(ms: int, zone: str) -> str:

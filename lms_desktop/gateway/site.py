@@ -35,6 +35,10 @@ _MESSAGES: Final = {
     "loading": N_("Loading ... The first visit takes longer."),
     "crashed": N_("This page could not start. Check your connection and reload it, or update your browser."),
     "close": N_("Close"),
+    "updating": N_("Last updated {when}. Updating ..."),
+    "offline": N_("Offline. Last updated {when}."),
+    "outdated": N_("Last updated {when}."),
+    "now": N_("just now"),
 }
 """What the page must be able to say without Python."""
 _MIN_COMPRESSED_BYTES: Final = 50_000

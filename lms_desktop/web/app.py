@@ -1,4 +1,4 @@
-"""The state that all screens share: the pairing, the connection, autosaves and unsent work."""
+"""The state that all screens share: the pairing, the connection, stored screens and unsent work."""
 
 import asyncio
 import contextlib
@@ -10,7 +10,7 @@ from typing import Final, Literal
 
 from lms_desktop.client.concurrency import sleep_unless
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, SignInError
-from lms_desktop.client.formatting import set_cluster_clock_offset
+from lms_desktop.client.formatting import now_ms, set_cluster_clock_offset
 from lms_desktop.client.home_access.devices import open_device_session, revoke_device
 from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSocket, is_outage, pair_device
 from lms_desktop.client.link import ConnectionChanged, Event
@@ -19,6 +19,8 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import Changed, ItemChanged
 from lms_desktop.trust.devices import DeviceKey
+from lms_desktop.web.elements import Element
+from lms_desktop.web.screen_cache import ScreenCache
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.web.uploads import UploadQueue
 from lms_desktop.wire import Hash, Record, WireError, decode, encode
@@ -70,12 +72,16 @@ class App:
     ) -> None:
         self.status = DeviceStatus("connecting")
         self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
+        self.screens = ScreenCache(storage)
+        self.prefetch_lock = asyncio.Lock()
         self._open_socket = open_socket
         self._origin = origin
         self._storage = storage
         self._folder = folder
         self._on_event = on_event
         self._secret = b""
+        self._expires_ms = 0
+        self._clearing: asyncio.Task[None] | None = None
         self._link: GatewayClient | None = None
         self._session: Session | None = None
         self._problem: ClientError | None = None
@@ -126,17 +132,31 @@ class App:
             raise error
 
     async def forget(self) -> None:
-        """Delete the secret and the student's autosaves and unsent work. If online, revoke the device."""
+        """Delete the secret, the stored screens, autosaves and unsent work. If online, revoke the device."""
         async with self._lock:
             device = await self._read_device()
             self.uploads.stop_sending()
             owned = await self._storage.names(device.owner) if device.owner else []
             await self._storage.write(dict.fromkeys([_DEVICE_KEY, *owned]))
+            await self.screens.clear()
             if self._session is not None and self._problem is None:
                 with contextlib.suppress(ClientError):  # the gateway hangs up once this commits
                     await revoke_device(self._session, DeviceKey(device.secret).public)
             self._pairing_error = None
         await self._refresh()
+
+    async def store_screen(self, address: str, copy: Element) -> None:
+        """Keep a copy of a screen, unless this tab's student has lost access while it was loading."""
+        if await self._has_access():
+            await self.screens.save(address, copy, self._expires_ms - now_ms())
+            if not await self._has_access():
+                await self.screens.delete(address)
+
+    async def _has_access(self) -> bool:
+        try:
+            return (await self._read_device()).secret == self._secret and not _ends_access(self._problem)
+        except ClientError:
+            return False
 
     async def load_autosave(self, name: str) -> str:
         """Return the text saved under `name`, or ""."""
@@ -169,6 +189,8 @@ class App:
             try:
                 await (self._pair() if self._pairing_link else self._connect())
             except ClientError as error:
+                if _ends_access(error):
+                    await self.screens.clear()
                 self._set_problem(error)
             except Exception:
                 log.exception("connecting failed")
@@ -202,6 +224,7 @@ class App:
             self._pairing_error = SignInError(error.message, hint=error.hint)
             raise self._pairing_error from error
         self._pairing_link = ""
+        await self.screens.clear()
         await self._storage.write({_DEVICE_KEY: encode(PairedDevice(device.secret))})
         self.emit("paired")
         await self._connect()
@@ -219,6 +242,7 @@ class App:
             self._link.subscribe(self._on_link_event)
         grant = await self._link.connect()
         set_cluster_clock_offset(self._link.ahead_ms)
+        self._expires_ms = grant.expires
         if self._session is None:
             self._session = await open_device_session(self._link, device, grant, self._folder)
         else:
@@ -244,6 +268,8 @@ class App:
             case ConnectionChanged(connected=True) if self._problem is not None:
                 self._wake.set()
             case ConnectionChanged(connected=False) if self._link is not None and not self._pairing_link:
+                if _ends_access(self._link.problem):
+                    self._clearing = asyncio.create_task(self.screens.clear())
                 self._set_problem(self._link.problem)
             case ItemChanged():
                 self.uploads.wake()
@@ -287,6 +313,12 @@ def unexpected_error() -> ClientError:
 
 def _owner_of(session: Session) -> str:
     return f"{session.cluster_id.hex()}-{session.person.number}/"
+
+
+def _ends_access(error: ClientError | None) -> bool:
+    """Return whether the student may no longer use this device, for now or for good."""
+    is_refused = isinstance(error, NodeRequestError) and error.code in (Refusal.EXAM, Refusal.DISABLED)
+    return is_refused or (error is not None and _is_unpaired(error))
 
 
 def _is_unpaired(error: ClientError) -> bool:

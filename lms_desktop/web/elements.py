@@ -9,14 +9,18 @@ rounds integers above 2**53. Besides HTML's attributes, an element may have thes
     file    Bytes and a media type, for `resources/web/viewer.js`.
 """
 
-from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, Final, TypeAlias
 
 from msgspec import Struct, field
 
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import absolute_dates
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import COURSE_COLOURS
+
+STORED_COPY: Final = "stored-copy"
+"""The attribute that `storable` sets and `screen_cache.take_copy` removes."""
 
 
 class Element(Struct):
@@ -83,6 +87,21 @@ def call(name: str, /, **args: object) -> dict[str, object]:
 def part(name: str, /, *refresh: str, **args: object) -> Element:
     """Return a placeholder that loads by itself, and so also refreshes while its screen cannot."""
     return h("div.part", part=call(name, **args) | {"refresh": refresh})
+
+
+def storable(element: Element | None) -> Element | None:
+    """Let the device keep an element between visits. It must hold no grade, feedback, message or report."""
+    if element is not None:
+        element.attrs[STORED_COPY] = True
+    return element
+
+
+def storable_with_dates(build: Callable[[], Element]) -> Element:
+    """Like `storable`, for an element that may say "tomorrow". Its copy is built with absolute dates."""
+    element = build()
+    with absolute_dates():
+        element.attrs[STORED_COPY] = build()
+    return element
 
 
 def link(*route: object) -> str:

@@ -1,6 +1,7 @@
 """What a device keeps between visits.
 
     device                       `app.PairedDevice`
+    screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
     OWNER/draft/NAME             typed text, in UTF-8
     OWNER/upload/ID              `uploads.StoredUpload`
     OWNER/file/ID/INDEX          the contents of its files

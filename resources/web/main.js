@@ -4,8 +4,10 @@
 import { call, subscribe } from "./runtime.js";
 import { catalogues } from "./messages.js";
 import { attrsOf, h, patch } from "./render.js";
+import { formatAge, readCopy } from "./screen-cache.js";
 import { saveFile, showFile } from "./viewer.js";
 
+const MAX_TAP_MS = 1000;
 const byId = (id) => document.getElementById(id);
 const preferred = navigator.language.split("-")[0].toLowerCase();
 const language = preferred in catalogues ? preferred : "en";
@@ -15,6 +17,7 @@ const lifetimes = new Map(); // node -> AbortController
 const announced = new WeakMap();
 let status = { state: "connecting" };
 let formActions = Promise.resolve();
+let touchEnded = Promise.resolve();
 
 const route = () => (location.hash.startsWith("#/") ? location.hash.slice(2) : "");
 const part = (name, args, ...refresh) => h("div", { class: "part", part: { name, args, refresh } });
@@ -70,7 +73,44 @@ function markCurrentTab() {
 
 const progressOf = (node) => (fraction) => node.style.setProperty("--progress", `${100 * fraction}%`);
 
-/** Load a part. Requests that arrive meanwhile cause one more load. Offline, it keeps its last content. */
+const isScreen = (node) => node.parentNode === byId("screen");
+
+/** Replace a part's content, but not during a tap, and without moving the field that is being typed in. */
+async function replaceContent(node, content) {
+  await touchEnded;
+  if (!node.isConnected) return;
+  const field = node.querySelector("textarea:focus");
+  const top = field?.getBoundingClientRect().top;
+  render(node, content);
+  if (field?.isConnected) scrollBy(0, field.getBoundingClientRect().top - top);
+  if (isScreen(node)) enterScreen(node);
+}
+
+/** Show the stored copy of a screen or of the navigation, and return whether there is one. */
+async function showCopy(node) {
+  const { name, args } = attrsOf(node).part;
+  const address = { "shell.show": `#/${args.route}`, "shell.navigation": "navigation" }[name];
+  const copy = address && (await readCopy(address));
+  if (!copy || !node.isConnected) return false;
+  Object.assign(parts.get(node), { updated: copy.saved, isCopy: true });
+  node.ariaBusy = null;
+  await replaceContent(node, copy.content);
+  return true;
+}
+
+/** Say how old the screen is, unless it is current. */
+function showAge() {
+  const node = byId("screen").firstChild;
+  const { updated, isCopy, hasFailed } = parts.get(node) ?? {};
+  const isOffline = status.state === "offline";
+  const template = isOffline ? messages.offline : hasFailed ? messages.outdated : isCopy && messages.updating;
+  const text = updated && template ? template.replace("{when}", formatAge(updated, language) || messages.now) : "";
+  if (byId("age").textContent !== text) byId("age").textContent = text;
+  byId("age").className = isOffline || hasFailed ? "warning" : "";
+  node?.toggleAttribute("data-stored", Boolean(isCopy));
+}
+
+/** Load a part. Requests that arrive meanwhile cause one more load. */
 async function load(node) {
   const state = parts.get(node);
   state.isStale = state.isLoading;
@@ -80,19 +120,35 @@ async function load(node) {
   const isFirst = !("hasFailed" in state);
   state.isLoading = true;
   if (isFirst) node.ariaBusy = "true";
+  const copyShown = isFirst && showCopy(node).finally(showAge);
   try {
-    render(node, await call(name, args, { signal, onProgress: progressOf(node) }));
-    state.hasFailed = false;
+    const content = await call(name, args, { signal, onProgress: progressOf(node) }).finally(() => copyShown);
+    await replaceContent(node, content);
+    Object.assign(state, { updated: Date.now(), isCopy: false, hasFailed: false });
+    if (name === "shell.show") call("shell.prefetch").catch(console.info);
   } catch (error) {
     if (signal.aborted) return;
-    if (isFirst || (error.code !== "offline" && status.state !== "offline")) await showFailure(node, error);
+    await handleFailure(node, error, isFirst);
     state.hasFailed = true;
   }
   state.isLoading = false;
   node.ariaBusy = null;
   if (signal.aborted) return;
-  if (node.parentNode === byId("screen")) enterScreen(node, isFirst);
+  showAge();
   if (state.isStale) load(node);
+}
+
+/** Offline, a part keeps its content. After other errors it shows its copy, unless Python has deleted that. */
+async function handleFailure(node, error, isFirst) {
+  const state = parts.get(node);
+  const isOffline = error.code === "offline" || status.state === "offline";
+  if (isOffline && (state.updated || !isFirst)) return;
+  if (await showCopy(node)) {
+    if (!state.hasFailed) toast(describe(error), "danger");
+    return;
+  }
+  Object.assign(state, { updated: null, isCopy: false });
+  await showFailure(node, error);
 }
 
 async function showFailure(node, error) {
@@ -100,14 +156,15 @@ async function showFailure(node, error) {
   const fallback = h("p", { class: "banner danger", role: "alert" }, message);
   const args = { message, route: attrsOf(node).part.args.route ?? null };
   const content = await call("shell.failure", args).catch(() => fallback);
-  if (node.isConnected && node.parentNode !== byId("navigation")) render(node, content);
+  if (node.parentNode !== byId("navigation")) await replaceContent(node, content);
 }
 
-function enterScreen(node, isFirst) {
+function enterScreen(node) {
   byId("splash").hidden = true;
   const heading = node.querySelector("h1");
   document.title = [heading?.textContent, "LMS Desktop"].filter(Boolean).join(" – ");
-  if (!isFirst) return;
+  if (parts.get(node).isEntered) return;
+  parts.get(node).isEntered = true;
   heading?.focus({ preventScroll: true });
   scrollTo(0, history.state?.scroll ?? 0);
 }
@@ -122,9 +179,10 @@ function showScreen() {
   const blocked = { unpaired: "shell.unpaired", refused: "shell.failure" }[status.state];
   const [message, args] = [describe(status), { route: route() }];
   byId("announcer").replaceChildren();
-  byId("status").textContent = blocked ? "" : message;
+  byId("status").textContent = status.state === "online" ? message : "";
   render(byId("navigation"), !blocked && part("shell.navigation", {}));
   render(byId("screen"), blocked ? part(blocked, { message, ...args }) : part("shell.show", args, "changed"));
+  showAge();
 }
 
 /** Show a message until it is closed or the user does something else. */
@@ -156,12 +214,22 @@ async function act(node, values = {}) {
   control.style.removeProperty("--progress");
 }
 
+document.addEventListener("pointerdown", () => {
+  touchEnded = new Promise((resolve) => {
+    const signal = AbortSignal.timeout(MAX_TAP_MS);
+    const end = () => setTimeout(resolve); // after the click has had its effect
+    signal.onabort = end;
+    for (const type of ["click", "pointercancel"]) document.addEventListener(type, end, { signal });
+  });
+});
+
 document.addEventListener("click", (event) => {
   const control = event.target.closest("a, button");
   if (!control) return;
   toast("");
   history.replaceState({ ...history.state, scroll: scrollY }, "");
   if (attrsOf(control).action) act(control);
+  if (control.dataset.jump) byId(control.dataset.jump).scrollIntoView();
   if ("back" in control.dataset && !history.state.isFirst) {
     event.preventDefault();
     history.back();

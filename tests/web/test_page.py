@@ -119,7 +119,7 @@ def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: 
 
             await asyncio.gather(*(node.restart() for node in others))
             await grade_offline(lab, laptop, photos)
-            await tap(page, "New")
+            await tap(page, "New grade")
             await see(page, "17 of 20Clear sketches.")
             await tap(page, "View annotations")
             await see(page, "Say why the loop must end")
@@ -166,7 +166,7 @@ def test_the_page_explains_outages_and_pairing_in_french(
             await expect(page.get_by_role("textbox")).to_have_value("Un été")
 
             gateway.kill()
-            await expect(page.locator("#status")).to_be_visible()
+            await expect(page.locator("#age")).to_contain_text("Hors ligne")
             await tap(page, "Remettre")
             await see(page, "Non remis Votre travail est enregistré sur cet appareil")
             gateway.start()

@@ -31,10 +31,10 @@ from lms_desktop.client.courses.versions import (
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
+from lms_desktop.client.formatting import format_unsubmitted
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses
-from lms_desktop.school import deadlines
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses import assignments as school_assignments
 from lms_desktop.school.courses import courses as school_courses
@@ -483,6 +483,4 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
         return _("waiting to be accepted")
     if status.is_waived:
         return _("not required")
-    if status.due == deadlines.NO_DUE_DATE:
-        return _("not submitted")
-    return deadlines.format_time_left(status.due, now, zone)
+    return format_unsubmitted(status.due, zone, now)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from lms_desktop.client.formatting import format_deadline
+from lms_desktop.client.formatting import format_deadline, format_unsubmitted
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.deadlines import format_interval
@@ -83,9 +83,7 @@ class StudentDeadline:
             return _("closed")
         if self.status.is_practice:
             return _("optional")
-        if not self.has_due_date:
-            return _("not submitted")
-        return deadlines.format_time_left(self.status.due, self.now, self.zone)
+        return format_unsubmitted(self.status.due, self.zone, self.now)
 
     def late_policy_text(self) -> str:
         """Explain whether a submission made now would be on time, late or rejected."""

@@ -45,6 +45,8 @@ from lms_desktop.web.elements import (
     row,
     rows,
     screen,
+    storable,
+    storable_with_dates,
 )
 from lms_desktop.web.rich_text import render_content
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
@@ -77,19 +79,21 @@ async def show(app: App, assignment: int) -> Element:
         id="instructions",
     )
     scores = rubric_card(assessment) if assessment and (not is_quiz or assessment.adjustment) else None
-    task = (grade_card(grade, session.zone), scores, instructions) if grade else (instructions, scores)
+    task = (
+        (grade_card(grade, session.zone), scores, storable(instructions))
+        if grade
+        else (storable(instructions), storable(scores))
+    )
     notices = labels.resubmission_notice, labels.exemption_notice, labels.extension_notice
     work = (
-        banner(_("Quizzes are taken and reviewed on a school computer."))
+        storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
         if is_quiz
         else await _work(app, details, rejected)
     )
-    due = format_due(deadline.status.due, session.zone, deadline.now) if deadline.status.is_assigned else ""
-    badge = pill(_("Submitted"), "success") if details.pending else pill(*labels.assignment_badge(details))
     seen = part("assignment.mark_seen", assignment=assignment)
     return screen(
         content.title,
-        h("p.summary", badge, joined(due, format_grading(content))),
+        storable_with_dates(lambda: _summary(details)),
         h("div.columns", h("div.stack", task), h("div.stack", [banner(*n(details)) for n in notices], work)),
         h("div", seen, hidden=True, id=f"seen{deadline.status.released}"),
         subtitle=deadline.status.course_title,
@@ -100,6 +104,13 @@ async def show(app: App, assignment: int) -> Element:
 async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
     course = (await get_assignment(session, assignment)).course
     return await load_rubric(session, course=course, assignment=assignment)
+
+
+def _summary(details: api.AssignmentDetails) -> Element:
+    deadline = details.deadline
+    due = format_due(deadline.status.due, deadline.zone, deadline.now) if deadline.status.is_assigned else ""
+    badge = pill(_("Submitted"), "success") if details.pending else pill(*labels.assignment_badge(details))
+    return h("p.summary", badge, joined(due, format_grading(details.row.content)))
 
 
 async def mark_seen(app: App, *, assignment: str) -> None:
@@ -133,7 +144,7 @@ async def _work(app: App, details: api.AssignmentDetails, rejected: Sequence[Out
     elif current:
         heading = _done_heading(_("Collected") if current.is_collected else _("Submitted"))
         content.append(card("", heading, _current_version(details, current), id="submitted"))
-    content.append(_form(details))
+    content.append(storable_with_dates(lambda: _form(details)))
     if not details.pending:
         content.append(banner(*labels.late_policy_notice(details)))
     content.append(rows(_("Submission history"), (_version_row(v, session.zone) for v in details.versions)))
@@ -143,8 +154,8 @@ async def _work(app: App, details: api.AssignmentDetails, rejected: Sequence[Out
     return content
 
 
-def _done_heading(text: str) -> Element:
-    return h("h2.done", icon("check-circle"), text, data_announce=True)
+def _done_heading(text: str) -> Element | None:
+    return storable(h("h2.done", icon("check-circle"), text, data_announce=True))
 
 
 def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> Content:

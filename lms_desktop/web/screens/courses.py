@@ -3,7 +3,7 @@
 import asyncio
 
 from lms_desktop.client.courses.course import get_material, list_courses, open_material
-from lms_desktop.client.courses.plan import PlanItem, count_progress, load_plan
+from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress, load_plan
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.plan_labels import PlanLabels, format_progress, item_icon, link_host
@@ -27,6 +27,8 @@ from lms_desktop.web.elements import (
     row,
     rows,
     screen,
+    storable,
+    storable_with_dates,
 )
 from lms_desktop.web.rich_text import external_link, render_content
 from lms_desktop.web.screens import assignment
@@ -38,7 +40,7 @@ async def show_all(app: App) -> Element:
     courses = await list_courses(await app.session(), archived=True)
     current = rows("", (course_row(course) for course in courses if not course.archived))
     archived = rows(_("Archived"), (course_row(course) for course in courses if course.archived))
-    return screen(_("Courses"), current or empty("book", _("No courses yet")), archived)
+    return screen(_("Courses"), storable(current or empty("book", _("No courses yet"))), storable(archived))
 
 
 def course_row(course: CourseRow, route: str = "course", symbol: str = "book") -> Element:
@@ -50,8 +52,26 @@ def course_row(course: CourseRow, route: str = "course", symbol: str = "book") -
 async def show(app: App, course: int) -> Element:
     session = await app.session()
     plan, received = await asyncio.gather(load_plan(session, course), list_received(session))
-    labels = PlanLabels(plan, session.zone, True, plan.next_item(now_ms()))
     content = plan.course.content
+    done, total = count_progress(plan.items)
+    shortcuts = (
+        link_button(_("Announcements"), link("announcements", course), "comment"),
+        link_button(_("Grades"), link("course-grades", course), "grades"),
+        link_button(_("Tutor"), link("tutor", course), "tutor"),
+    )
+    return screen(
+        content.title,
+        content.description and storable(render_content(content.description, course)),
+        storable(h("div.actions", shortcuts)),
+        storable_with_dates(lambda: _plan_rows(plan, received, session.zone)),
+        subtitle=joined(content.code, format_progress(done, total) if total else ""),
+        back=link("courses"),
+    )
+
+
+def _plan_rows(plan: Plan, received: set[int | None], zone: str) -> Element:
+    course = plan.course.course
+    labels = PlanLabels(plan, zone, True, plan.next_item(now_ms()))
     groups: list[tuple[Content, list[Element]]] = [(None, [])]
     for item in plan.items:
         if item.is_heading:
@@ -62,24 +82,13 @@ async def show(app: App, course: int) -> Element:
         if item.is_done and not badges:
             badges = [(_("Done"), "success")]
         text = joined(*labels.details(item))
-        colour = course_class(course, content.colour)
+        colour = course_class(course, plan.course.content.colour)
         pills = [pill(*badge) for badge in badges]
         groups[-1][1].append(row(item.title, text, _link(item), item_icon(item), pills, colour=colour))
-    done, total = count_progress(plan.items)
-    shortcuts = (
-        link_button(_("Announcements"), link("announcements", course), "comment"),
-        link_button(_("Grades"), link("course-grades", course), "grades"),
-        link_button(_("Tutor"), link("tutor", course), "tutor"),
-    )
-    return screen(
-        content.title,
-        content.description and render_content(content.description, course),
-        h("div.actions", shortcuts),
-        [h("div.group", heading, rows("", entries)) for heading, entries in groups if heading or entries]
-        or empty("book", _("Nothing has been published yet.")),
-        subtitle=joined(content.code, format_progress(done, total) if total else ""),
-        back=link("courses"),
-    )
+    sections = [
+        h("div.group", heading, rows("", entries)) for heading, entries in groups if heading or entries
+    ]
+    return h("div.stack", sections or empty("book", _("Nothing has been published yet.")))
 
 
 def _link(item: PlanItem) -> str:
@@ -111,10 +120,10 @@ async def show_material(app: App, material: int) -> Element:
     )
     return screen(
         content.title,
-        content.text and card("", render_content(content.text, item.course, str(files))),
-        content.link and external_link("a.button.primary", content.link, icon("open"), label),
-        content.files is not None and list_or_preview(files, stored.files),
-        rows("", filter(None, steps)),
+        content.text and storable(card("", render_content(content.text, item.course, str(files)))),
+        content.link and storable(external_link("a.button.primary", content.link, icon("open"), label)),
+        content.files is not None and storable(h("div.stack", list_or_preview(files, stored.files))),
+        storable(rows("", filter(None, steps))),
         h("div", part("courses.mark_read", material=material), hidden=True),
         subtitle=plan.course.content.title,
         back=link("course", item.course),

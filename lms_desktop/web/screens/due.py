@@ -4,10 +4,16 @@ import asyncio
 
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.formatting import format_availability, format_due, format_full_date, now_ms
+from lms_desktop.client.formatting import (
+    format_availability,
+    format_day,
+    format_due,
+    format_full_date,
+    now_ms,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.courses.plan_items import ItemKind, list_plan_items
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed, to_local
@@ -31,11 +37,12 @@ from lms_desktop.web.elements import (
     row,
     rows,
     screen,
+    storable,
+    storable_with_dates,
 )
 from lms_desktop.web.screens.announcements import announcement_rows
 
 MAX_NEW_GRADES = 3
-_PERIODS = ((0, N_("Today")), (1, N_("Tomorrow")), (7, N_("Next 7 days")))
 
 
 async def show(app: App) -> Element:
@@ -63,41 +70,41 @@ async def show(app: App) -> Element:
             status.title, f"{status.course_title}\n{detail}".strip(), href, symbol, badges, colour=colour
         )
 
-    groups: dict[str, list[Element]] = {}
-    for status in outstanding:
-        if status.assignment not in received:
-            due = format_due(status.due, zone, now)
-            if status.reason is DeadlineSource.EXTENSION:
-                due += " " + _("(extended)")
-            badge = has_passed(status.due, now) and pill(_("Missing"), "danger")
-            if status.needs_resubmission:
-                badge = pill(_("Returned"), "warning")
-            elif status.availability.is_upcoming(now):
-                badge = pill(format_availability(status.availability, now, zone))
-            groups.setdefault(_period(status.due, now, zone), []).append(
-                entry(status, due, "quiz", badge, pill(_("At school")))
-                if status.assignment in quizzes
-                else entry(status, due, "assignment", badge)
-            )
+    def work() -> Element:
+        groups: dict[str, list[Element]] = {}
+        for status in outstanding:
+            if status.assignment not in received:
+                due = format_due(status.due, zone, now)
+                if status.reason is DeadlineSource.EXTENSION:
+                    due += " " + _("(extended)")
+                badge = _badge(status, now, zone)
+                groups.setdefault(_period(status.due, now, zone), []).append(
+                    entry(status, due, "quiz", badge, pill(_("At school")))
+                    if status.assignment in quizzes
+                    else entry(status, due, "assignment", badge)
+                )
+        content = [rows(*group) for group in groups.items()]
+        nothing = empty("check-circle", _("Nothing is due right now."))
+        return h("div.stack", content or nothing, data_testid="due")
+
     graded = [
         entry(status, "", "grades", pill(_("New grade"), "accent"))
         for status in with_grades
         if status.has_unread_grade
     ]
-    work = [rows(*group) for group in groups.items()] or [
-        empty("check-circle", _("Nothing is due right now."))
-    ]
     unread = announcement_rows(session, (item for item in recent if item.new))
-    news = rows(_("What's new"), [*graded[:MAX_NEW_GRADES], *unread])
+    news = [*graded[:MAX_NEW_GRADES], *unread]
+    count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")
     return screen(
         _("To do"),
-        part("shell.unsent", "uploads"),
+        bool(news) and h("button.button.corner", count, type="button", data_jump="news"),
+        storable(part("shell.unsent", "uploads")),
         h(
             "div.columns",
-            h("div.stack", news, h("div.stack", work, data_testid="due")),
-            h("div.stack", earlier, more),
+            storable_with_dates(work),  # first, so that it stays in place when the rest arrives
+            h("div.stack", rows(_("What's new"), news), earlier, more, id="news"),
         ),
         subtitle=format_full_date(now, zone),
     )
@@ -119,10 +126,21 @@ async def _list_quizzes(session: Session, courses: set[int]) -> set[int]:
     }
 
 
+def _badge(status: SubmissionStatusRow, now: int, zone: str) -> Element | None:
+    if status.needs_resubmission:
+        return pill(_("Returned"), "warning")
+    if status.availability.is_upcoming(now):
+        return pill(format_availability(status.availability, now, zone))
+    return pill(_("Missing"), "danger") if has_passed(status.due, now) else None
+
+
 def _period(due: int, now: int, zone: str) -> str:
     if due == NO_DUE_DATE:
         return _("No due date")
     if has_passed(due, now):
         return _("Overdue")
     days = (to_local(due, zone).date() - to_local(now, zone).date()).days
-    return next((_(name) for limit, name in _PERIODS if days <= limit), _("Due later"))
+    if days <= 1:
+        day = format_day(due, zone, now)
+        return day[:1].upper() + day[1:]
+    return _("Next 7 days") if days <= 7 else _("Due later")

@@ -1,5 +1,6 @@
 """Routing, navigation, pairing, and what the page shows when it cannot reach the school."""
 
+import contextlib
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import Final
@@ -25,7 +26,14 @@ from lms_desktop.web.elements import (
     rows,
     screen,
 )
+from lms_desktop.web.screen_cache import take_copy
 from lms_desktop.web.screens import announcements, assignment, courses, due, files, grades, tutor
+
+STORED_ROUTES: Final = ("", "assignment", "courses", "course", "item", "material")
+"""The only screens of which the device keeps a copy."""
+MAX_PREFETCHED: Final = 20
+TO_DO_MAX_AGE_S: Final = 60
+ASSIGNMENT_MAX_AGE_S: Final = 3_600
 
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
@@ -37,7 +45,40 @@ _TABS: Final = (
 
 
 async def show(app: App, *, route: str) -> Element:
-    """Return the screen at `route`, such as "course/12"."""
+    """Return the screen at `route`, such as "course/12", and store what may be stored of it."""
+    try:
+        content = await _build(app, route)
+    except InvalidInputError:
+        await app.screens.delete(link(route))
+        raise
+    copy = take_copy(content)
+    if copy is not None and route.partition("/")[0] in STORED_ROUTES:
+        await app.store_screen(link(route), copy)
+    return content
+
+
+async def prefetch(app: App) -> None:
+    """Store To do and its first assignments for use offline, without marking them as seen."""
+    if app.prefetch_lock.locked():
+        return
+    async with app.prefetch_lock:
+        with contextlib.suppress(ClientError):  # the next screen that is shown tries again
+            await app.session()
+            await app.store_screen("navigation", await navigation(app))
+            to_do = await _recent_copy(app, "", TO_DO_MAX_AGE_S)
+            addresses = [each.attrs["href"] for each in to_do.walk() if each.tag == "a"] if to_do else []
+            for address in addresses[:MAX_PREFETCHED]:
+                await _recent_copy(app, address.removeprefix(link("")), ASSIGNMENT_MAX_AGE_S)
+
+
+async def _recent_copy(app: App, route: str, max_age_s: float) -> Element | None:
+    if await app.screens.load(link(route), max_age_s) is None:
+        with contextlib.suppress(InvalidInputError):
+            await show(app, route=route)
+    return await app.screens.load(link(route), max_age_s)
+
+
+async def _build(app: App, route: str) -> Element:
     name, *parts = route.split("/")
     try:
         function = ROUTES[name]

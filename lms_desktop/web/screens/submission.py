@@ -265,6 +265,7 @@ def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
         advice = _("Sending ... Keep this page open.")
     else:
         advice = _("Your work is saved on this device. It will be sent when this page is open and online.")
+        advice += " " + _("It counts from the time that it arrives at school.")
     downloads = (
         button(name, call("submission.save_file", upload=upload.id, index=index), "download")
         for index, name in enumerate(upload.names)

@@ -1,0 +1,97 @@
+"""Copies of screens, which `resources/web/screen-cache.js` shows before Python has started, and offline.
+
+A copy has only its screen's heading and the elements that are marked with `elements.storable`, so whatever
+is added to a screen later is left out by default. It never has the content of a `part`.
+"""
+
+import contextlib
+import time
+from typing import Final
+
+import msgspec
+
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.web.elements import STORED_COPY, Element
+from lms_desktop.web.storage import DeviceStorage
+
+MAX_COPIES: Final = 100
+MAX_COPY_BYTES: Final = 300_000
+_COPIES_AFTER_EVICTION: Final = 80
+_PREFIX: Final = "screen/"
+
+
+class ScreenCopy(msgspec.Struct):
+    """A stored screen, as JSON. It expires with the pairing. Times are Unix ms by the device's clock."""
+
+    saved: int
+    expires: int
+    content: Element
+
+
+def take_copy(screen: Element) -> Element | None:
+    """Remove the marks from a screen and return what may be stored of it, or None if nothing is marked."""
+    if (copy := _marked(screen)) is not None:
+        copy.children[:0] = [child for child in _child_elements(screen) if child.tag == "header"]
+    return copy
+
+
+def _marked(element: Element) -> Element | None:
+    """Return the marked elements, inside bare copies of their ancestors, which keep the layout."""
+    if mark := element.attrs.pop(STORED_COPY, None):
+        return mark if isinstance(mark, Element) else element
+    children: list[Element | str] = list(filter(None, map(_marked, _child_elements(element))))
+    layout = {name: value for name, value in element.attrs.items() if name in ("class", "id")}
+    return Element(element.tag, layout, children) if children else None
+
+
+def _child_elements(element: Element) -> list[Element]:
+    return [child for child in element.children if isinstance(child, Element)]
+
+
+class ScreenCache:
+    """The most recently saved copies, by address. If the storage fails, it acts as if it were empty."""
+
+    def __init__(self, storage: DeviceStorage) -> None:
+        self._storage = storage
+
+    async def load(self, address: str, max_age_s: float) -> Element | None:
+        """Return a copy, unless it is missing or older than `max_age_s`."""
+        copy = await self._read(_PREFIX + address)
+        return copy.content if copy and 0 <= _now_ms() - copy.saved <= 1000 * max_age_s else None
+
+    async def save(self, address: str, content: Element, lifetime_ms: int) -> None:
+        """Replace a copy. One over `MAX_COPY_BYTES` is not kept."""
+        now = _now_ms()
+        raw = msgspec.json.encode(ScreenCopy(now, now + lifetime_ms, content))
+        with contextlib.suppress(FileWriteError):
+            await self._storage.write({_PREFIX + address: raw if len(raw) <= MAX_COPY_BYTES else None})
+            await self._evict()
+
+    async def delete(self, address: str) -> None:
+        """Delete one copy."""
+        with contextlib.suppress(FileWriteError):
+            await self._storage.write({_PREFIX + address: None})
+
+    async def clear(self) -> None:
+        """Delete every copy."""
+        with contextlib.suppress(FileWriteError):
+            if keys := await self._storage.names(_PREFIX):
+                await self._storage.write(dict.fromkeys(keys))
+
+    async def _evict(self) -> None:
+        """Delete several of the oldest copies at once, since finding them means reading all."""
+        keys = await self._storage.names(_PREFIX)
+        if len(keys) > MAX_COPIES:
+            times = {key: copy.saved for key in keys if (copy := await self._read(key))}
+            keys.sort(key=lambda key: times.get(key, 0))
+            await self._storage.write(dict.fromkeys(keys[:-_COPIES_AFTER_EVICTION]))
+
+    async def _read(self, key: str) -> ScreenCopy | None:
+        try:
+            return msgspec.json.decode(await self._storage.read(key) or b"", type=ScreenCopy)
+        except (FileWriteError, msgspec.DecodeError):
+            return None
+
+
+def _now_ms() -> int:
+    return time.time_ns() // 1_000_000

@@ -1,0 +1,123 @@
+"""A student reopens the page in Chromium without a connection."""
+
+import asyncio
+from pathlib import Path
+
+from playwright.async_api import Page, expect
+
+from lms_desktop.client.home_access.devices import revoke_device
+from lms_desktop.client.home_access.pairing import offer_pairing
+from lms_desktop.client.submissions.typed_answers import load_typed_answer
+from lms_desktop.school.submissions.submissions import list_submission_versions
+from tests.e2e.lab import Classroom
+from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.polling import eventually
+from tests.web.chromium import open_phone, wait_until_cached
+from tests.web.test_page import see, tap
+from tests.web.test_screen_cache import SECRETS, add_essay, plant_secrets
+
+
+async def find_stored(page: Page, *texts: str) -> list[str]:
+    """Return those texts that are anywhere in the origin's storage, other than in the site's own files."""
+    script = """async (texts) => {
+        const stored = [JSON.stringify([localStorage, sessionStorage, document.cookie, history.state])];
+        const decoder = new TextDecoder();
+        const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
+        for (const { name } of await indexedDB.databases()) {
+            const database = await result(indexedDB.open(name));
+            for (const store of database.objectStoreNames) {
+                const values = await result(database.transaction(store).objectStore(store).getAll());
+                stored.push(...values.map((value) => decoder.decode(value)));
+            }
+            database.close();
+        }
+        for (const name of await caches.keys()) {
+            if (name.startsWith("site ") || name === "snapshots") continue; // written before signing in
+            const responses = await (await caches.open(name)).matchAll();
+            for (const response of responses) stored.push(await response.text());
+        }
+        return texts.filter((text) => stored.some((value) => value.includes(text)));
+    }"""
+    return list(await page.evaluate(script, texts))
+
+
+async def hold_python(page: Page) -> None:
+    """Keep the page's messages from Python until `window.releasePython` is called."""
+    await page.add_init_script(
+        """{
+            const released = new Promise((resolve) => (window.releasePython = resolve));
+            const post = Worker.prototype.postMessage;
+            Worker.prototype.postMessage = function (message) {
+                released.then(() => post.call(this, message));
+            };
+        }"""
+    )
+
+
+def test_stored_screens_appear_before_python_and_work_is_queued_offline(
+    classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
+) -> None:
+    student = classroom.students[0]
+
+    async def scenario() -> None:
+        graded = await plant_secrets(classroom, tmp_path)
+        essay = await add_essay(classroom)
+        await enable_gateway(classroom.admin, gateway.url)
+        pairing = await offer_pairing(student, label="Phone")
+        async with open_phone(tmp_path / "profile") as phone:
+            page = await phone.new_page()
+            await page.goto(pairing.url)
+            await see(page, "New grade")
+            await page.goto(f"{gateway.url}/#/assignment/{graded}")
+            await see(page, "A clear trace")
+            await eventually(lambda: find_stored(page, "Describe a reef."))
+            assert await find_stored(page, *SECRETS) == []
+            await wait_until_cached(page)
+            await page.close()
+
+            page = await phone.new_page()
+            await hold_python(page)
+            await page.goto(gateway.url)
+            row = page.get_by_test_id("due").get_by_role("link", name="Essay")
+            await expect(page.locator("#age")).to_contain_text("Updating")
+            await expect(page.get_by_role("navigation")).to_contain_text("Courses")
+            position = await row.bounding_box()
+            await page.evaluate("releasePython()")
+            await see(page, "Field trip")
+            await expect(page.locator("#age")).to_be_hidden()
+            assert await row.bounding_box() == position
+            await page.close()
+
+            gateway.kill()
+            page = await phone.new_page()
+            await page.clock.set_system_time(await student.now_ms() / 1000 + 2.5 * 3_600)
+            await page.goto(gateway.url)
+            await expect(page.locator("#age")).to_have_text("Offline. Last updated 2 hours ago.")
+            await tap(page, "Essay")
+            await see(page, "Describe a reef.")
+            await page.get_by_label("Your answer").fill("Coral")
+            await tap(page, "Submit")
+            await see(page, "It counts from the time that it arrives at school.")
+            await tap(page, "Cancel and edit")
+            await expect(page.get_by_label("Your answer")).to_have_value("Coral")
+            await page.get_by_label("Your answer").fill("Coral and fish")
+            await tap(page, "Submit")
+            await see(page, "It counts from")
+            await tap(page, "To do")
+            await see(page, "Saved on this device")
+            gateway.start()
+            (version,) = await eventually(
+                lambda: student.query(list_submission_versions, essay, student.person.number)
+            )
+            assert await load_typed_answer(student, version) == "Coral and fish"
+            await expect(page.locator("#age")).to_be_hidden()
+
+            await revoke_device(student, pairing.device)
+            await see(page, "Pair this device")
+
+            async def is_deleted() -> bool:
+                return not await find_stored(page, "Describe a reef.", "To do")
+
+            await eventually(is_deleted)
+
+    asyncio.run(scenario())

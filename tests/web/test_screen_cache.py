@@ -1,0 +1,241 @@
+"""What a device keeps of its screens, and when it deletes them."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from lms_desktop.client.courses import announcements, course, extensions
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.home_access.devices import load_devices, revoke_device
+from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_unseen_assignments
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.web import screen_cache
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import Element, card, h, screen, storable
+from lms_desktop.web.screen_cache import ScreenCache, ScreenCopy, take_copy
+from lms_desktop.web.screens import shell
+from tests.client import pdfs
+from tests.e2e.lab import DAY_MS, Classroom, new_assignment, submit_file
+from tests.support.exams import open_exam
+from tests.support.polling import eventually
+from tests.support.small_school.rubric import grade_sample
+from tests.web.test_app import ESSAY, MemoryStorage, Phone, with_phone
+from tests.web.test_screens import Tab
+
+SECRETS = (
+    "A clear trace",  # feedback
+    "18 of 20",
+    "Applied",  # the rubric's marks
+    "Say why the loop must end",  # an annotation
+    "New grade",
+    "Chickenpox",
+    "Bring boots",
+    "Field trip",
+)
+"""Texts that the page shows after `plant_secrets`, and must never store."""
+
+
+async def plant_secrets(classroom: Classroom, folder: Path) -> int:
+    """Give the first student a grade, an extension and an announcement. Return the graded assignment."""
+    staff = classroom.instructor
+    student = classroom.students[0]
+    graded = await new_assignment(classroom)
+    await submit_file(student, graded, pdfs.sample(folder))
+    await grade_sample(staff, classroom.course, graded, student.person.number)
+    await extensions.grant_extension(
+        staff,
+        assignment=graded,
+        students=[student.person.number],
+        due_ms=await staff.now_ms() + 2 * DAY_MS,
+        reason="Chickenpox",
+    )
+    await announcements.publish(
+        staff, course=classroom.course, content=Announcement("Field trip", "Bring boots")
+    )
+    return graded
+
+
+async def add_essay(classroom: Classroom, due: int = NO_DUE_DATE) -> int:
+    staff = classroom.instructor
+    essay = Assignment(
+        "Essay", "Describe a reef.", None, due, staff.zone, 100, submission_type=SubmissionType.TEXT
+    )
+    return (await course.add_assignment(staff, course=classroom.course, content=essay)).record_id
+
+
+def copies(storage: MemoryStorage) -> dict[str, Element]:
+    return {
+        key.removeprefix("screen/").removeprefix("#/"): msgspec.json.decode(raw, type=ScreenCopy).content
+        for key, raw in storage.items()
+        if key.startswith("screen/")
+    }
+
+
+def test_only_what_is_marked_is_copied() -> None:
+    assert take_copy(screen("Report", card("", "Secret"))) is None
+    mixed = h("div.stack", "Secret", storable(h("p", "Kept")), h("p", "Secret"), title="Secret")
+    copy = take_copy(screen("Essay", mixed, card("Secret")))
+    assert copy is not None
+    assert copy.text == "EssayKept"
+    assert b"Secret" not in msgspec.json.encode(copy)
+
+
+def test_the_cache_drops_its_oldest_and_oversized_copies() -> None:
+    async def scenario() -> None:
+        cache = ScreenCache(storage := MemoryStorage())
+        for number in range(250):
+            await cache.save(f"{number:03}", h("p", "Text"), DAY_MS)
+            assert len(storage) <= screen_cache.MAX_COPIES
+        assert await cache.load("248", 3_600) is not None
+        assert await cache.load("100", 3_600) is None
+        await cache.save("249", h("p", "x" * screen_cache.MAX_COPY_BYTES), DAY_MS)
+        assert await cache.load("249", 3_600) is None
+
+    asyncio.run(scenario())
+
+
+def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario(phone: Phone) -> None:
+        graded = await plant_secrets(classroom, tmp_path)
+        page = Material("Ice", text="It floats.")
+        material = (
+            await course.add_material(classroom.instructor, course=classroom.course, content=page)
+        ).record_id
+        shown = ""
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.wait_for("Field trip")
+            routes = [""]
+            for route in routes:  # It grows with every link that is found.
+                shown += await tab.open(route)
+                links = {each.attrs.get("href", "") for each in tab.root.walk()} | {"#/courses", "#/grades"}
+                routes += {each[2:] for each in links if each.startswith("#/")} - set(routes)
+                stored = b"".join(phone.storage.values()).decode(errors="replace")
+                assert [secret for secret in SECRETS if secret in stored] == [], route
+        assert [secret for secret in SECRETS if secret not in shown] == []
+        kept = copies(phone.storage)
+        assert {route.partition("/")[0] for route in kept} == {
+            "",
+            "assignment",
+            "courses",
+            "course",
+            "material",
+        }
+        assert "Submit a PDF." in kept[f"assignment/{graded}"].text
+        assert "It floats." in kept[f"material/{material}"].text
+
+    with_phone(classroom, scenario)
+
+
+def test_assignments_on_to_do_are_stored_unopened_and_with_absolute_dates(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        essay = await add_essay(classroom, await phone.student.now_ms() + DAY_MS)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.wait_for("Essay")
+            assert "tomorrow" in tab.root.text
+            assert " left" in await tab.open(f"course/{classroom.course}")
+            await shell.prefetch(app)
+            kept = copies(phone.storage)
+            assert "Describe a reef." in kept[f"assignment/{essay}"].text
+            texts = " ".join(copy.text for copy in kept.values()).lower()
+            assert [word for word in ("today", "tomorrow", " left") if word in texts] == []
+            unseen = await phone.student.query(list_unseen_assignments, phone.student.person.number)
+            assert essay in [row.assignment for row in unseen]
+
+            await course.archive_assignment(classroom.instructor, assignment=essay)
+            with pytest.raises(InvalidInputError):
+                await tab.open(f"assignment/{essay}")
+            assert f"assignment/{essay}" not in copies(phone.storage)
+
+    with_phone(classroom, scenario)
+
+
+async def revoke(phone: Phone) -> None:
+    (device,) = await load_devices(phone.student, phone.student.person.number)
+    await revoke_device(phone.student, device.public)
+
+
+async def start_exam(phone: Phone) -> None:
+    await open_exam(phone.classroom.instructor, phone.classroom.course, [phone.student])
+
+
+@pytest.mark.parametrize(("end_access", "is_open"), [(revoke, True), (revoke, False), (start_exam, True)])
+def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
+    classroom: Classroom, end_access: Callable[[Phone], Awaitable[None]], is_open: bool
+) -> None:
+    async def assert_deleted(phone: Phone, app: App) -> None:
+        await eventually(lambda: app.status.state in ("refused", "unpaired") and not copies(phone.storage))
+        await app.store_screen("#/", h("p", "It was loading meanwhile."))
+        assert not copies(phone.storage)
+        assert [upload.title for upload in await app.uploads.list()] == ["Essay"]
+        assert await app.load_autosave("answer/1") == "Draft"
+
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await shell.prefetch(app)
+            await app.uploads.add(classroom.assignment, "Essay", [ESSAY], hold=True)
+            await app.save_autosave("answer/1", "Draft")
+        assert "" in copies(phone.storage)
+        if not is_open:
+            await end_access(phone)
+        async with phone.tab() as app:
+            if is_open:
+                await end_access(phone)
+            await assert_deleted(phone, app)
+
+    with_phone(classroom, scenario)
+
+
+def test_signing_out_offline_deletes_the_copies_of_every_tab(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as other:
+            await shell.prefetch(other)
+            phone.is_online = False
+            async with phone.tab() as app:
+                assert "" in copies(phone.storage)
+                await app.forget()
+            await other.store_screen("#/", h("p", "It was loading meanwhile."))
+            assert phone.storage == {}
+
+    with_phone(classroom, scenario)
+
+
+def test_drafts_typed_offline_and_at_school_both_survive_a_submission(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        essay = await add_essay(classroom)
+        route = f"assignment/{essay}"
+        async with phone.tab() as app:
+            await Tab(app).open(route)
+        phone.is_online = False
+        async with phone.tab() as app:
+            tab = Tab(app)
+            tab.root = copies(phone.storage)[route]
+            await tab.refresh()
+            await tab.run(tab.find("input"), text="On the bus")
+        at_school = AnswerAutosave(phone.student, essay)
+        await at_school.load()
+        at_school.edit("In the lab")
+        await at_school.sync()
+        at_school.stop()
+
+        phone.is_online = True
+        async with phone.tab() as app:
+            await (tab := Tab(app)).open(route)
+            assert tab.find("value") == "On the bus"
+            await tab.press("Submit", text="On the bus")
+            await tab.wait_for("Version 1")
+        assert (await load_assignment_details(phone.student, assignment=essay)).current_version
+        reopened = AnswerAutosave(phone.student, essay)
+        await reopened.load()
+        reopened.stop()
+        assert reopened.answer.text == "In the lab"
+
+    with_phone(classroom, scenario)
