@@ -10,7 +10,6 @@ import psutil
 from lms_desktop import config
 from lms_desktop.node import service
 from lms_desktop.node.blobs.store import DEFAULT_QUOTA_BYTES
-from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, LAPTOP_TIMEOUTS
 from lms_desktop.node.options import NodeOptions
 
 
@@ -98,7 +97,6 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         discard_work=args.discard_work,
         discovery=None if args.discovery is None else args.discovery == "on",
         laptop=laptop,
-        timeouts=LAPTOP_TIMEOUTS if laptop else DEFAULT_TIMEOUTS,
     )
 
 

@@ -134,9 +134,10 @@ async def read_replicas(
 
     async def read_replica(machine: int, is_storage_node: bool) -> bool:
         request = query
+        timeout_s = session.link.timeouts.download_s if is_storage_node else None  # Others may stall.
         with contextlib.suppress(NodeRequestError, WireError):
             for _page in range(MAX_PAGES):
-                page = await session.link.call(ReadValues(machine, request))
+                page = await session.link.call(ReadValues(machine, request), timeout_s=timeout_s)
                 for raw, ages in page.values:
                     copies[raw].append((is_storage_node, ages))
                 if not (page.has_more and page.values):

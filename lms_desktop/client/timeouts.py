@@ -10,6 +10,8 @@ class ClientTimeouts:
     Attributes:
         handshake_s: For the node's hello on a new connection, before reconnecting.
         call_s: For the reply to a request that sets no timeout of its own.
+        download_s: For autosaves or an old command that the node reads from a storage node. The node gives up
+            much sooner unless data is arriving.
         outbox_s: For the node to store a write durably in its outbox.
         quorum_s: For a write to commit, before checking that there is a quorum to wait for.
         commit_s: For a write to commit, before reporting it as pending.
@@ -21,6 +23,7 @@ class ClientTimeouts:
 
     handshake_s: float = 3.0
     call_s: float = 10.0
+    download_s: float = 600.0
     outbox_s: float = 20.0
     quorum_s: float = 1.5
     commit_s: float = 10.0

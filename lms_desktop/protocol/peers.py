@@ -14,7 +14,7 @@ from msgspec import Meta
 from lms_desktop.protocol import consensus
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, Incarnation, Position, Timestamp
-from lms_desktop.protocol.rpc import MAX_WAIT_MS, CommandRequest, Request
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Request
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId, WorkerState
 from lms_desktop.trust.envelope import (
     MAX_ATTESTATIONS,
@@ -30,8 +30,11 @@ from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.trust.voter_chain import RawSignature, VoterChain
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
 
-PROTOCOLS: Final = (1, 1)
+PROTOCOLS: Final = (1, 2)
 """The lowest and highest supported versions of the peer protocol."""
+PARTS_PROTOCOL: Final = 2
+"""The first version in which long messages are sent in parts."""
+MAX_PART_BYTES: Final = 16 << 10
 GENESIS_EPOCH_ID: Final = bytes(16)
 """The epoch ID of the first epoch, which was not started by a disaster recovery."""
 MAX_TIME_MS: Final = 253_370_764_799_999
@@ -84,8 +87,8 @@ class Header(Record):
     nonce: Incarnation
     confirmed: Count = 0
     epoch_id: Incarnation = GENESIS_EPOCH_ID
-    lowest: Protocol = PROTOCOLS[0]
-    highest: Protocol = PROTOCOLS[1]
+    lowest: Protocol = 1
+    highest: Protocol = 1
 
     def __post_init__(self) -> None:
         if self.lowest > self.highest:
@@ -103,6 +106,39 @@ class Peer(Record):
     host: Host
     port: Port
     files_port: Port
+
+
+class MessagePart(Record, tag=1):
+    """A part of a long message, on either port. It is sent as a single frame.
+
+    Attributes:
+        number: Counts the parts sent on this connection.
+        key: The number of the call that it belongs to, or 0.
+        size: The length of the message's body, of which `data` starts at `offset`.
+        header: The message's header frame in the first part, and empty in the others.
+    """
+
+    SINCE = 2
+
+    number: Number
+    key: Count
+    size: Annotated[int, Meta(ge=1, le=MAX_MESSAGE_BYTES)]
+    offset: Count
+    header: Annotated[bytes, Meta(max_length=257)]
+    data: Annotated[bytes, Meta(min_length=1, max_length=MAX_PART_BYTES)]
+
+    def __post_init__(self) -> None:
+        if self.offset + len(self.data) > self.size:
+            raise ValueError("a part ends after its message")
+
+
+class PartAck(Record, tag=2):
+    """Acknowledges the parts up to `number`. `unwanted` is a call whose reply is no longer awaited, or 0."""
+
+    SINCE = 2
+
+    number: Number
+    unwanted: Count
 
 
 # --- Consensus port ---

@@ -86,7 +86,7 @@ class Endpoint:
             self.identity.confirmed_boot,
         )
         self.transport.set_header(header)
-        return header
+        return self.transport.header
 
     def peer(self) -> Peer:
         return Peer(self.identity.curve.public, "127.0.0.1", self.port, self.files_port)

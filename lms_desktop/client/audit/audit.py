@@ -96,7 +96,7 @@ async def _add_command_details(session: Session, row: AuditRow) -> AuditRow:
     if row.kind != MachineUpdate.KIND or row.is_rejected:
         return row
     try:
-        raw = await session.link.call(GetCommand(row.position))
+        raw = await session.link.call(GetCommand(row.position), timeout_s=session.link.timeouts.download_s)
     except NodeRequestError:  # A guest that is offline.
         return row
     if raw is None:

@@ -47,6 +47,7 @@ from lms_desktop.node.raft.types import (
     BootId,
     Event,
     IgnoreLeader,
+    MessageProgress,
     Persisted,
     Propose,
     ProposeConfiguration,
@@ -151,6 +152,7 @@ class RaftHost:
         self.alarms = AlarmRegistry()
         self.health = NodeHealth(ClockMonitor(clock, server.machine), ledger, self.alarms)
         transport.on_disconnect(lambda machine: self.step(Unreachable(machine)))
+        transport.on_message_progress(self._on_message_progress)
         for kind in get_args(Message):
             transport.on_message(kind, self._receive)
 
@@ -342,6 +344,12 @@ class RaftHost:
         else:
             self.step(Receive(server, boot, message))
 
+    def _on_message_progress(self, machine: int, is_incoming: bool) -> None:
+        if self._unwritten is None:
+            if is_incoming and machine == self.raft.leader:
+                self.leadership.record_leader_contact()
+            self.step(MessageProgress(machine, is_incoming))
+
     def _validate_and_step(self, leader: Server, boot: BootId, append: AppendEntries, utc_ms: int) -> None:
         """Pass the valid prefix of an append to the core.
 
@@ -454,8 +462,10 @@ class RaftHost:
         role = (update.role, update.leader, update.term)
         if role == self._role:
             return
-        previous_leader = self._role[1]
+        previous_role, previous_leader, _ = self._role
         self._role = role
+        if previous_role is RaftRole.LEADER:
+            self.transport.discard_unsent()  # Their parts would keep followers from electing a successor.
         if update.leader is not None:
             if update.leader != previous_leader:
                 _log.info("term %d: machine %d is the leader", update.term, update.leader)

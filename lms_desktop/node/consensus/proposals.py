@@ -124,6 +124,12 @@ class ProposalRouter:
             size += len(payload)
         return not batch or self._transport.send(leader, ForwardedCommands(tuple(batch)))
 
+    @property
+    def is_forwarding(self) -> bool:
+        """Whether commands are still crossing a slow link to the leader, so that a retry would be early."""
+        leader = self._host.leader
+        return leader is not None and self._transport.is_sending(leader)
+
     def _on_forwarded(self, sender: Sender, forwarded: ForwardedCommands) -> None:
         self._transport.charge(sender.machine, commands=len(forwarded.payloads))
         if self._host.is_leader and self._now() >= self._queues[sender.machine].penalized_until:

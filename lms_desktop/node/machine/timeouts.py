@@ -22,12 +22,18 @@ class Timeouts:
     """A voter that hears no leader for this long replicates from peers: it may have been demoted unawares."""
     peer_ban_s: float = 60.0
     """How long a peer that exceeded its rate limit is banned."""
+    transfer_silence_s: float = 15.0
+    """A long message that has started to arrive is given up after this long without another part."""
+    transfer_min_bytes_per_s: int = 500
+    """It is also given up once it is that many seconds behind this rate, a 64th of the slowest link's."""
 
     # Learner replication
     replication_poll_ms: int = 1_500
     """How long an upstream peer holds a long poll. Must be below `replication_request_timeout_s`."""
     replication_request_timeout_s: float = 3.0
-    """How long a learner waits for its upstream peer to reply."""
+    """How long a learner waits for its upstream peer to start replying."""
+    replication_relay_timeout_s: float = 30.0
+    """How long a whole reply may take from a peer that is not a storage node, and might be stalling."""
     replication_stale_after_s: float = 3.0
     """With no new commit announcement for this long, a learner stops serving and changes upstream."""
     replication_segment_timeout_s: float = 30.0
@@ -47,11 +53,15 @@ class Timeouts:
 
     # Log segments and blobs
     transfer_request_timeout_s: float = 3.0
-    """Timeout of one request for part of a segment or blob."""
+    """How long a peer has to start sending part of a segment, snapshot or blob."""
+    transfer_slow_after_s: float = 5.0
+    """A response that takes longer can mark its peer as slow, if others are much faster."""
+    transfer_outage_s: float = 60.0
+    """How long a segment or snapshot download waits for a source that was supplying it to return."""
     segment_peer_backoff_s: float = 10.0
     """How long to avoid a peer after a failed segment request."""
     segment_stall_timeout_s: float = 10.0
-    """A segment download fails after this long without progress."""
+    """A segment or snapshot download fails if no peer has started to supply it after this long."""
     maintenance_interval_s: float = 2.0
     """Interval between rounds of log compaction, scrubbing and repair."""
     scrub_interval_rounds: int = 120
@@ -143,5 +153,3 @@ class Timeouts:
 
 
 DEFAULT_TIMEOUTS: Final = Timeouts()
-LAPTOP_TIMEOUTS = Timeouts(transfer_request_timeout_s=30.0)
-"""Four concurrent chunks take this long over a VPN of about 1 Mbit/s."""

@@ -18,8 +18,9 @@ from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import NodeConfigError, PeerError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.identity import MachineIdentity
+from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo
-from lms_desktop.node.transport.peer_transport import RpcClient, Sender
+from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, Admit, Admitted, GetSponsor, Header
 from lms_desktop.school.machines import machines
@@ -204,10 +205,7 @@ async def _join_through(
         identity.nonce,
         epoch_id=credentials.epoch_id,
     ).frame()
-    loop = asyncio.get_running_loop()
-    client = RpcClient(
-        context, loop, credentials.curve, seed.curve_public, f"tcp://{seed.host}:{seed.files_port}"
-    )
+    client = RpcClient(context, credentials.curve, seed.curve_public, f"tcp://{seed.host}:{seed.files_port}")
     try:
         sponsor = await client.request(header, GetSponsor(), CONNECT_TIMEOUT_S)
         facts = MachineRegistration.from_machine(identity.describe(name, *address))

@@ -329,7 +329,8 @@ class OutboxDispatcher:
                 for item in list(queue.items.values()):
                     self._settle(item, True, Outcome.SEQ_GAP, self._ledger.applied, self._ledger.timestamp)
                 continue
-            if queue.proposed_at < now - queue.retry_delay_s and queue.next_seq != min(queue.items):
+            is_overdue = queue.proposed_at < now - queue.retry_delay_s and queue.next_seq != min(queue.items)
+            if is_overdue and not self._proposals.is_forwarding:
                 queue.retry_delay_s = min(2 * queue.retry_delay_s, self._host.timeouts.proposal_retry_max_s)
                 self._settle_known(queue)
                 queue.rewind()

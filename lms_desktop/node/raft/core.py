@@ -82,6 +82,7 @@ from lms_desktop.node.raft.types import (
     Event,
     HashChain,
     IgnoreLeader,
+    MessageProgress,
     Persisted,
     PersistedState,
     Propose,
@@ -250,6 +251,8 @@ class Raft:
                     self._follower.on_committed_entries(event, self._now)
             case Unreachable(machine):
                 self._on_unreachable(machine)
+            case MessageProgress():
+                self._on_message_progress(event)
             case IgnoreLeader(leader, term):
                 self._election.ignore_leader(leader, term)
             case SetEligible(eligible):
@@ -448,6 +451,13 @@ class Raft:
                 f"entries up to {base.index} were compacted before they were committed and durable"
             )
         self.log.compact(base)
+
+    def _on_message_progress(self, event: MessageProgress) -> None:
+        if self._leader_state is None:
+            if event.is_incoming and event.machine == self.leader:
+                self._election.record_leader_contact(self._now)
+        elif not event.is_incoming and event.machine in self._leader_state.peers:
+            self._leader_state.peers[event.machine].last_contact = self._now
 
     def _on_unreachable(self, machine: int) -> None:
         if self._leader_state is None:

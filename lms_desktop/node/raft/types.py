@@ -142,6 +142,17 @@ class ReadIndex(Struct, frozen=True):
     context: int
 
 
+class MessageProgress(Struct, frozen=True):
+    """Part of a long message has arrived from `machine` or, unless `is_incoming`, has reached it.
+
+    Heartbeats wait behind such a message, so this restarts the election and CheckQuorum timers instead. It
+    confirms no read, and so affects only liveness.
+    """
+
+    machine: int
+    is_incoming: bool
+
+
 class Unreachable(Struct, frozen=True):
     """The transport lost its connection to a machine."""
 
@@ -187,6 +198,7 @@ Event: TypeAlias = (
     | CommittedEntries
     | TransferLeadership
     | ReadIndex
+    | MessageProgress
     | Unreachable
     | IgnoreLeader
     | SetEligible

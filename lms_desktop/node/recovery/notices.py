@@ -23,8 +23,9 @@ from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.recovery.archive import schedule_resync
+from lms_desktop.node.transport.clients import RpcClient
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
-from lms_desktop.node.transport.peer_transport import PeerTransport, RpcClient, Sender
+from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID, NotifyNewEpoch, Peer
 from lms_desktop.protocol.rpc import Request
@@ -53,10 +54,9 @@ class NoticeSender:
 
     async def send(self, curve_public: bytes, host: str, port: int, notice: Request[None]) -> bool:
         """Send a notice to a machine's files port. Return whether it was accepted."""
-        loop = asyncio.get_running_loop()
         address = f"tcp://{host}:{port}"
         try:
-            caller = RpcClient(self._context, loop, self._keys, curve_public, address)
+            caller = RpcClient(self._context, self._keys, curve_public, address)
         except PeerError:
             return False
         try:

@@ -31,8 +31,9 @@ from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_ti
 from lms_desktop.node.raft.types import CommittedEntries
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
+from lms_desktop.node.transport.clients import BAD_RESPONSE
 from lms_desktop.node.transport.cluster_file import LocalMachine
-from lms_desktop.node.transport.peer_transport import BAD_RESPONSE, FORGED_ENTRIES, Sender
+from lms_desktop.node.transport.peer_transport import FORGED_ENTRIES, Sender
 from lms_desktop.protocol.alarms import Alarm, Capability
 from lms_desktop.protocol.consensus import Entry, Position
 from lms_desktop.protocol.peers import (
@@ -501,9 +502,7 @@ class ReplicationClient:
                 self._is_starved,
                 self._host.storage.snapshot_index > 0,
             )
-            response = await self._transport.request(
-                machine, request, self._host.timeouts.replication_request_timeout_s
-            )
+            response = await self._pull(machine, request)
             if isinstance(response, PullRedirect):
                 self._redirects = [peer for peer in response.machines if peer != self._host.machine]
                 raise _SwitchUpstreamError(self._host.timeouts.upstream_busy_backoff_s)
@@ -526,6 +525,18 @@ class ReplicationClient:
                 stale_at = self._loop.time() + self._host.timeouts.replication_stale_after_s
             if self._loop.time() > stale_at:
                 raise _SwitchUpstreamError(self._host.timeouts.upstream_stale_backoff_s)
+
+    async def _pull(
+        self, machine: int, request: PullEntries
+    ) -> PulledEntries | SegmentsAvailable | PullRedirect:
+        """Wait for a storage node for as long as it keeps sending, and for other peers only for a while."""
+        timeouts = self._host.timeouts
+        is_trusted = self._lacks_trust_anchor or self._ledger.is_storage_node(machine)
+        try:
+            async with asyncio.timeout(None if is_trusted else timeouts.replication_relay_timeout_s):
+                return await self._transport.request(machine, request, timeouts.replication_request_timeout_s)
+        except TimeoutError:
+            raise _SwitchUpstreamError(timeouts.upstream_stale_backoff_s) from None
 
     # --- Verifying responses ---
 

@@ -278,7 +278,7 @@ class SegmentFetcher:
         self.selector.back_off(machine, INVALID_DATA_BACKOFF_S if self._is_target_verified else None)
 
     async def _wait_or_fail(self, number: int, deadline: float) -> None:
-        if time.monotonic() > deadline:
+        if time.monotonic() > deadline and not self.selector.is_receiving:
             raise SegmentUnavailableError(
                 translatable("no reachable computer has log segment {number}", number=number)
             )

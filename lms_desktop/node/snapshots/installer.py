@@ -11,8 +11,9 @@ import contextlib
 import logging
 import sqlite3
 import time
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Collection, Mapping
+from functools import partial
 from types import MappingProxyType
 from typing import Final
 
@@ -24,6 +25,7 @@ from lms_desktop.node.snapshots import rows
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport.authenticator import AllowList
 from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.parts import MAX_WHOLE_BYTES
 from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
@@ -34,7 +36,7 @@ from lms_desktop.wire import InvalidDataError
 
 MAX_ATTEMPTS: Final = 3
 DOWNLOAD_WINDOW: Final = 3
-"""Chunks in flight. Thirty guests then stay within the request timeout on a shared 100 Mbit/s link."""
+"""Chunks in flight."""
 RETRY_DELAY_S: Final = 0.2
 _log = logging.getLogger(__name__)
 
@@ -74,6 +76,8 @@ class SnapshotInstaller:
         seeds = {seed.curve_public for seed in provisioning.seeds}
         self._candidates = {number for number, peer in me.cluster.peers.items() if peer.curve_public in seeds}
         self._failed: set[SnapshotManifest] = set()
+        self._offer_deadline = 0.0
+        self._offer_bytes: Counter[int] = Counter()
 
     async def run(self) -> bool:
         """Return True if a snapshot was installed, or False if the log must be replayed."""
@@ -102,17 +106,18 @@ class SnapshotInstaller:
     async def _choose(self) -> tuple[SnapshotManifest, set[int]] | None:
         """Poll peers until a snapshot is certified or none can be. Return it with its likely sources."""
         nonce = random_bytes(16)
-        deadline = time.monotonic() + self._timeouts.snapshot_wait_s
+        self._offer_deadline = time.monotonic() + self._timeouts.snapshot_wait_s
         offers: dict[int, SnapshotOffer] = {}
         voter_sets: dict[int, VoterKeys] = {}
         polls: dict[int, asyncio.Task[None]] = {}
         changed = asyncio.Event()
 
         async def poll(machine: int) -> None:
+            timeout_s = self._timeouts.transfer_request_timeout_s
             while True:
                 with contextlib.suppress(PeerError, InvalidDataError):
                     offer = await self._transport.request(
-                        machine, GetSnapshotOffer(nonce), self._timeouts.transfer_request_timeout_s
+                        machine, GetSnapshotOffer(nonce), timeout_s, partial(self._on_offer_progress, machine)
                     )
                     if offer is not None and offer != offers.get(machine):
                         offers[machine] = offer
@@ -123,7 +128,7 @@ class SnapshotInstaller:
                 await asyncio.sleep(RETRY_DELAY_S)
 
         try:
-            while time.monotonic() < deadline:
+            while time.monotonic() < self._offer_deadline:
                 for machine in {*self._candidates, *self._transport.online_peers()} - polls.keys():
                     polls[machine] = asyncio.create_task(poll(machine))
                 with contextlib.suppress(TimeoutError):
@@ -140,6 +145,12 @@ class SnapshotInstaller:
             return None
         finally:
             await asyncio.gather(*map(cancel_and_wait, polls.values()))
+
+    def _on_offer_progress(self, machine: int, size: int) -> None:
+        """Keep waiting while a peer's first long offer is crossing a slow link."""
+        if size > max(self._offer_bytes[machine], MAX_WHOLE_BYTES):
+            self._offer_bytes[machine] = size
+            self._offer_deadline = time.monotonic() + self._timeouts.snapshot_wait_s
 
     def _newest_certified(
         self,
@@ -214,7 +225,7 @@ class SnapshotInstaller:
         deadline = time.monotonic() + self._timeouts.segment_stall_timeout_s
         lacking = set[int]()
         unreachable = set[int]()
-        while sources - lacking and time.monotonic() < deadline:
+        while sources - lacking and (time.monotonic() < deadline or self._selector.is_receiving):
             for machine in self._selector.available(lambda: list(sources - lacking)):
                 try:
                     chunk = await self._selector.request(machine, request)
@@ -228,6 +239,7 @@ class SnapshotInstaller:
                     return chunk
                 if chunk is not None:
                     _log.warning("machine %d sent a corrupt snapshot chunk", machine)
+                    self._selector.back_off(machine)
                 lacking.add(machine)
             await asyncio.sleep(RETRY_DELAY_S)
         raise SnapshotUnavailableError(f"no reachable computer has chunk {number}")

@@ -6,17 +6,22 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.transport.parts import MAX_WHOLE_BYTES
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.rpc import Request, ResponseT
 
 INVALID_DATA_BACKOFF_S: Final = 600.0
 BUSY_BACKOFF_S: Final = 0.1
+SLOW_RATIO: Final = 16
+"""A peer is slow if a response takes `transfer_slow_after_s` and another peer was this many times as fast."""
+SLOW_PEER_S: Final = 600.0
+"""How long a slow peer is a last resort."""
 
 PeerSupplier = Callable[[], Sequence[int]]
 
 
 class PeerSelector:
-    """Sends download requests and tracks a backoff deadline for each peer.
+    """Sends download requests and tracks which peers have failed, are slow or are sending.
 
     A failed request backs a peer off for `backoff_s`, or only briefly if it was busy. Callers apply
     `INVALID_DATA_BACKOFF_S` to a peer that sends bad data.
@@ -27,12 +32,23 @@ class PeerSelector:
         self._backoff_s = backoff_s
         self.rng = rng or random.Random()
         self._backoff_until: dict[int, float] = {}
+        self._slow_until: dict[int, float] = {}
+        self._sending_at: dict[int, float] = {}
+        self._rates: dict[int, float] = {}
+        """The bytes per second of each peer's last long response."""
+
+    @property
+    def is_receiving(self) -> bool:
+        """Whether a peer sent data within `transfer_outage_s`, and has not refused or been rejected since."""
+        since = time.monotonic() - self._transport.timeouts.transfer_outage_s
+        return any(sending_at > since for sending_at in self._sending_at.values())
 
     def available(self, sources: PeerSupplier) -> list[int]:
-        """Return the machine IDs from `sources` that are not in backoff, shuffled."""
+        """Return the machine IDs from `sources` that are not in backoff, shuffled, with slow ones last."""
         machines = [machine for machine in sources() if self.is_available(machine)]
         self.rng.shuffle(machines)
-        return machines
+        now = time.monotonic()
+        return sorted(machines, key=lambda machine: now < self._slow_until.get(machine, 0.0))
 
     def is_available(self, machine: int) -> bool:
         """Return whether the peer is out of backoff."""
@@ -48,15 +64,42 @@ class PeerSelector:
         Raises:
             PeerError: The request failed. The peer is put into backoff.
         """
+        started_at = time.monotonic()
+        received = 0
+
+        def record_progress(size: int) -> None:
+            nonlocal received
+            received = size
+            self._sending_at[machine] = time.monotonic()
+            if on_progress is not None:
+                on_progress(size)
+
         timeout_s = self._transport.timeouts.transfer_request_timeout_s
         try:
-            return await self._transport.request(machine, request, timeout_s, on_progress)
+            response = await self._transport.request(machine, request, timeout_s, record_progress)
         except PeerError as error:
             busy_s = BUSY_BACKOFF_S * (1 + self.rng.random())
-            self.back_off(machine, busy_s if error.code == "busy" else self._backoff_s)
+            self._extend_backoff(machine, busy_s if error.code == "busy" else self._backoff_s)
             raise
+        finally:
+            self._record_rate(machine, received, time.monotonic() - started_at)
+        if response is None:
+            self._sending_at.pop(machine, None)
+        return response
 
     def back_off(self, machine: int, seconds: float | None = None) -> None:
-        """Avoid a peer for at least `seconds`, which defaults to `backoff_s`."""
-        until = time.monotonic() + (self._backoff_s if seconds is None else seconds)
+        """Avoid a peer whose response was of no use for at least `seconds`, by default `backoff_s`."""
+        self._sending_at.pop(machine, None)
+        self._extend_backoff(machine, self._backoff_s if seconds is None else seconds)
+
+    def _extend_backoff(self, machine: int, seconds: float) -> None:
+        until = time.monotonic() + seconds
         self._backoff_until[machine] = max(self._backoff_until.get(machine, 0.0), until)
+
+    def _record_rate(self, machine: int, size: int, seconds: float) -> None:
+        if size > MAX_WHOLE_BYTES and seconds > 0:
+            self._rates[machine] = size / seconds
+        if size and seconds > self._transport.timeouts.transfer_slow_after_s:
+            others = [rate for other, rate in self._rates.items() if other != machine]
+            if SLOW_RATIO * size / seconds < max(others, default=0.0):
+                self._slow_until[machine] = time.monotonic() + SLOW_PEER_S

@@ -1,8 +1,9 @@
 """The peer transport (`protocol.peers`): messages on the consensus port and RPCs on the files port.
 
-Each node binds a ROUTER on both ports and connects to a peer with one DEALER per port, so that file transfers
-never delay heartbeats. A message has two frames: a header, which is constant for a given boot and protocol
-version, and a body.
+Each node binds a ROUTER on both ports. It connects to a peer with up to three DEALERs, for messages, for
+chunks and for other requests, so that file transfers never hold up heartbeats or autosaves. A message has two
+frames: a header, which is constant for a given boot and protocol version, and a body. Long ones travel in
+`parts`.
 
 Senders are identified by their authenticated CURVE key, never by routing ID, and a message whose header names
 a different machine is dropped. `PeerTransport.dropped` counts dropped messages by reason, and
@@ -13,7 +14,7 @@ import asyncio
 import logging
 import time
 from collections import Counter, defaultdict
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, TypeVar, cast
@@ -23,7 +24,6 @@ from msgspec import Raw
 from msgspec.structs import replace
 
 from lms_desktop.errors import as_text, translatable
-from lms_desktop.i18n import N_
 from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.machine.alarms import AlarmRegistry
 from lms_desktop.node.machine.boots import BootRecord, BootRegistry, BootStatus
@@ -31,17 +31,24 @@ from lms_desktop.node.machine.identity import MachineIdentity
 from lms_desktop.node.machine.runtime import Listeners, cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.authenticator import FILES_DOMAIN, PEER_DOMAIN, Authenticator
+from lms_desktop.node.transport.clients import (
+    CONSENSUS_HIGH_WATER,
+    FILES_HIGH_WATER,
+    MessageClient,
+    RpcClient,
+    is_bulk,
+)
 from lms_desktop.node.transport.connections import IncomingConnections
+from lms_desktop.node.transport.parts import MAX_WHOLE_BYTES, ChannelTable, decode_part
 from lms_desktop.node.transport.sockets import (
     Context,
     DisconnectMonitor,
     RouterSocket,
-    connect_dealer,
-    try_send,
 )
 from lms_desktop.node.transport.usage import UsageTracker
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import (
+    PARTS_PROTOCOL,
     PROTOCOLS,
     Admit,
     GetKnownBoot,
@@ -51,23 +58,19 @@ from lms_desktop.protocol.peers import (
     Message,
     NotifyNewEpoch,
     NotifyRemoved,
+    PartAck,
     Peer,
 )
 from lms_desktop.protocol.rpc import (
     MAX_MESSAGE_BYTES,
     Call,
     HandlerRegistry,
-    Reply,
     Request,
     ResponseT,
     UnknownRequestError,
-    decode_response,
-    encode_call,
     encode_error_reply,
     encode_reply,
 )
-from lms_desktop.system.zmq_loop import SocketReader, socket_events
-from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 NOTICE_REQUESTS: Final = (NotifyNewEpoch, NotifyRemoved)
@@ -82,10 +85,7 @@ SUPERSEDED_BOOT_REQUESTS: Final = (*JOIN_REQUESTS, GetKnownBoot, GetRollbackEvid
 CONSENSUS = "consensus"
 FILES = "files"
 """The names of the two ports."""
-CONSENSUS_HIGH_WATER = 64
-FILES_HIGH_WATER = 8
 MAX_INBOUND_REQUESTS_PER_PEER = 16
-MAX_OUTBOUND_REQUESTS_PER_PEER = 64
 MIN_RECONNECT_INTERVAL_S = 1.0
 ONLINE_TIMEOUT_MS: Final = 5_000
 """A peer is online if a message from it arrived within this time."""
@@ -119,8 +119,6 @@ SUSPICIOUS_REASONS: Final = (
 )
 """Drop reasons that a healthy peer never causes."""
 DROP_ALARM_DURATION_S: Final = 600.0
-BAD_RESPONSE = "bad_answer"
-"""The error code for a response that does not match its request's response type."""
 _log = logging.getLogger(__name__)
 M = TypeVar("M", bound=Message)
 
@@ -216,6 +214,10 @@ class VersionNegotiator:
         """Return whether this node supports a protocol version."""
         return self.local_range[0] <= version <= self.local_range[1]
 
+    def is_known(self, machine: int) -> bool:
+        """Return whether a peer has said which versions it supports."""
+        return machine in self._peer_ranges
+
     def record_peer_range(self, machine: int, peer_range: tuple[int, int]) -> None:
         """Record the versions that a peer supports, and log an error if it is incompatible."""
         if self._peer_ranges.get(machine) == peer_range:
@@ -243,129 +245,6 @@ def describe_version_mismatch(machine: int, peer_range: tuple[int, int], local_r
         f"Computer {machine} supports protocol versions {peer_range[0]} to {peer_range[1]}, but this "
         f"computer supports {local_range[0]} to {local_range[1]}. Update LMS Desktop on {outdated}."
     )
-
-
-class RpcClient:
-    """Sends RPCs to one address over a DEALER. Requests wait until the connection is established."""
-
-    def __init__(
-        self,
-        context: Context,
-        loop: asyncio.AbstractEventLoop,
-        keys: CurveKeys,
-        server_key: bytes,
-        address: str,
-    ) -> None:
-        self._loop = loop
-        self._address = address
-        self._socket = connect_dealer(
-            context, keys, server_key, address, high_water=FILES_HIGH_WATER, probe=True
-        )
-        self._reader = SocketReader(loop, self._socket, self._receive)
-        self._monitor = self._socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
-        self._monitor_reader = SocketReader(loop, self._monitor, self._on_disconnect)
-        self._pending: dict[int, asyncio.Future[Raw]] = {}
-        self._sent: set[int] = set()
-        self._last_call_id = 0
-
-    async def request(
-        self,
-        header: bytes,
-        request: Request[ResponseT],
-        timeout_s: float,
-        on_progress: Callable[[int], None] | None = None,
-    ) -> ResponseT:
-        """Send a request and wait for its response.
-
-        Args:
-            header: This node's encoded header frame.
-            request: The request, whose type determines the response type.
-            timeout_s: Covers both connecting and waiting for the response.
-            on_progress: Called with the number of bytes of the response that have arrived so far.
-
-        Raises:
-            PeerError: The request was rejected or timed out, or the connection closed.
-        """
-        if len(self._pending) >= MAX_OUTBOUND_REQUESTS_PER_PEER:
-            raise PeerError(
-                "busy", "Too many requests to the other computer are pending", location=self._address
-            )
-        self._last_call_id += 1
-        call_id = self._last_call_id
-        body = encode_call(call_id, request)
-        future: asyncio.Future[Raw] = self._loop.create_future()
-        self._pending[call_id] = future
-        sent = False
-        try:
-            async with asyncio.timeout(timeout_s):
-                while not (sent := try_send(self._socket, (header, body))):
-                    await asyncio.sleep(0.01)
-                    if future.done():
-                        break
-                self._sent.add(call_id)
-                self._reader.recheck()
-                response = await future
-                if on_progress is not None:
-                    on_progress(len(response))
-                return decode_response(request, response)
-        except TimeoutError:
-            code, problem = (
-                ("timeout", N_("The other computer did not respond within {seconds} s"))
-                if sent
-                else ("unreachable", N_("The other computer could not be reached within {seconds} s"))
-            )
-            raise PeerError(
-                code,
-                translatable(problem, seconds=f"{timeout_s:g}"),
-                location=self._address,
-                hint=translatable("Check that it is switched on and connected to the network."),
-            ) from None
-        except WireError as error:
-            raise PeerError(
-                BAD_RESPONSE,
-                translatable("The other computer sent an invalid response"),
-                location=self._address,
-            ) from error
-        finally:
-            del self._pending[call_id]
-            self._sent.discard(call_id)
-
-    def reconnect_now(self) -> None:
-        """If disconnected, reconnect without waiting for the backoff to expire."""
-        if not socket_events(self._socket) & zmq.POLLOUT:
-            self._socket.disconnect(self._address)
-            self._socket.connect(self._address)
-        self._reader.recheck()
-
-    def close(self) -> None:
-        self._socket.disable_monitor()
-        self._monitor_reader.close()
-        self._reader.close()
-        self._fail(self._pending, "The connection was closed")
-
-    def _on_disconnect(self) -> None:
-        self._monitor.recv_multipart(zmq.NOBLOCK)
-        self._fail(self._sent, "The connection to the other computer was lost")
-
-    def _fail(self, call_ids: Iterable[int], message: str) -> None:
-        for future in [self._pending[call_id] for call_id in call_ids]:
-            if not future.done():
-                future.set_exception(PeerError("unreachable", message, location=self._address))
-
-    def _receive(self) -> None:
-        frames = self._socket.recv_multipart(zmq.NOBLOCK)
-        try:
-            reply = decode(Reply, frames[-1], limit=MAX_MESSAGE_BYTES)
-        except WireError:
-            return  # Ignore a malformed reply and let the request time out.
-        future = self._pending.get(reply.number)
-        if future is None or future.done():
-            return  # The request has already timed out.
-        if reply.error is None:
-            future.set_result(reply.response)
-        else:
-            error = reply.error
-            future.set_exception(PeerError(error.code, error.message, location=self._address))
 
 
 class PeerTransport:
@@ -397,11 +276,13 @@ class PeerTransport:
         self._incoming: dict[str, IncomingConnections] = {}
         self._rebinds: dict[str, asyncio.Task[None]] = {}
         self._peers: dict[int, Peer] = {}
-        self._dealers: dict[int, zmq.Socket[bytes]] = {}
+        self._channels: dict[str, ChannelTable] = {}
+        self._message_clients: dict[int, MessageClient] = {}
         self._last_connect_at: dict[int, float] = {}
         self._reconnect_timers: dict[int, asyncio.TimerHandle] = {}
         self._persistent_peers: tuple[int, ...] = ()
-        self._rpc_clients: dict[int, RpcClient] = {}
+        self._rpc_clients: dict[int, dict[bool, RpcClient]] = {}
+        """By machine, and by whether the connection is for bulk requests."""
         self._message_handlers: dict[type, Callable[[Sender, Any], None]] = {}
         self._last_encoded: tuple[Message | None, bytes] = (None, b"")
         self._request_handlers = HandlerRegistry()
@@ -416,7 +297,8 @@ class PeerTransport:
         self.dropped = DropCounter()
         self.usage = UsageTracker()
         self._on_disconnect = Listeners()
-        self._disconnect_monitor = DisconnectMonitor(self._loop, self._on_disconnect.notify)
+        self._on_message_progress = Listeners()
+        self._disconnect_monitor = DisconnectMonitor(self._loop, self._on_connection_lost)
         self.address: Address = ("", 0, 0)
         """The address that this node advertises to peers."""
         authenticator.on_authenticated(self._reconnect_now)
@@ -437,12 +319,14 @@ class PeerTransport:
         Raises:
             PortInUseError: An endpoint cannot be bound.
         """
-        for name, domain, address, high_water, receive in (
-            (CONSENSUS, PEER_DOMAIN, consensus, CONSENSUS_HIGH_WATER, self._receive_message),
-            (FILES, FILES_DOMAIN, files, FILES_HIGH_WATER, self._receive_request),
+        for name, domain, address, high_water in (
+            (CONSENSUS, PEER_DOMAIN, consensus, CONSENSUS_HIGH_WATER),
+            (FILES, FILES_DOMAIN, files, FILES_HIGH_WATER),
         ):
             keys = self._identity.curve
+            receive = partial(self._receive, name)
             listener = RouterSocket(self.context, self._loop, keys, domain, address, high_water, receive)
+            self._channels[name] = ChannelTable(listener.write, self.timeouts)
             self._listeners[name] = listener
             self._addresses[name] = listener.address
         ports = [int(address.rpartition(":")[2]) for address in self._addresses.values()]
@@ -473,6 +357,10 @@ class PeerTransport:
         """Register a listener that gets the machine ID when a `keep_connected` peer disconnects."""
         self._on_disconnect.append(listener)
 
+    def on_message_progress(self, listener: Callable[[int, bool], None]) -> None:
+        """Register a listener that gets (machine ID, is incoming) as a long one-way message advances."""
+        self._on_message_progress.append(listener)
+
     def set_peers(self, peers: Mapping[int, Peer]) -> None:
         """Replace the peer table, closing connections to peers that were removed or have moved."""
         for machine, peer in list(self._peers.items()):
@@ -480,7 +368,7 @@ class PeerTransport:
                 self._close_outgoing(machine)
         self._peers = dict(peers)
         self.keep_connected(self._persistent_peers)
-        for machine in {*self._dealers, *self._rpc_clients}:
+        for machine in {*self._message_clients, *self._rpc_clients}:
             self._reconnect_now(machine)
 
     def keep_connected(self, machines: Sequence[int]) -> None:
@@ -490,9 +378,9 @@ class PeerTransport:
         """
         self._persistent_peers = tuple(machines)
         for machine in self._persistent_peers:
-            socket = self._get_dealer(machine)
-            if socket is not None:
-                self._disconnect_monitor.add(machine, socket)
+            client = self._get_message_client(machine)
+            if client is not None:
+                self._disconnect_monitor.add(machine, client.dealer.socket)
 
     def _connect_persistent_peers(self) -> None:
         self.keep_connected(self._persistent_peers)
@@ -500,6 +388,7 @@ class PeerTransport:
     async def rebind(self, *ports: str) -> None:
         """Drop all incoming connections on the named ports, or on both by default."""
         for name in ports or (CONSENSUS, FILES):
+            self._channels[name].clear()
             await self._listeners[name].rebind()
 
     def disconnect(self, key: bytes, *, may_rebind: bool = True) -> None:
@@ -607,7 +496,8 @@ class PeerTransport:
         await cancel_and_wait(*self._tasks)
         for machine in list(self._peers):
             self._close_outgoing(machine)
-        for listener in self._listeners.values():
+        for name, listener in self._listeners.items():
+            self._channels[name].clear()
             listener.close()
 
     # --- Sending ---
@@ -621,41 +511,49 @@ class PeerTransport:
         """
         if message is not self._last_encoded[0]:
             self._last_encoded = message, encode(message)
-        socket = self._dealers.get(machine) or self._get_dealer(machine)
-        if socket is None:
+        client = self._message_clients.get(machine) or self._get_message_client(machine)
+        if client is None:
             return False
         version = self.versions.version_for(machine)
         if version is None:  # Send only the header, so that the peer also detects the mismatch.
-            frames = self._header_frames[self.versions.local_range[0]], b""
-        else:
-            frames = self._header_frames[version], self._last_encoded[1]
-        if not try_send(socket, frames) or version is None:
-            self.dropped["not sent"] += 1
-            return False
-        return True
+            client.dealer.write((self._header_frames[self.versions.local_range[0]], b""))
+        elif client.send(self._header_frames[version], message, self._last_encoded[1]):
+            return True
+        self.dropped["not sent"] += 1
+        return False
 
-    def _get_dealer(self, machine: int) -> zmq.Socket[bytes] | None:
-        """Return the consensus socket for a peer, connecting if needed. None if unknown or banned."""
-        socket = self._dealers.get(machine)
+    def is_sending(self, machine: int) -> bool:
+        """Return whether a long one-way message is still on its way to a machine."""
+        client = self._message_clients.get(machine)
+        return client is not None and client.channel.is_sending
+
+    def discard_unsent(self) -> None:
+        """Drop the one-way messages that are waiting for a slow link."""
+        for client in self._message_clients.values():
+            client.channel.reset()
+
+    def _get_message_client(self, machine: int) -> MessageClient | None:
+        """Return the consensus connection to a peer, connecting if needed. None if unknown or banned."""
+        client = self._message_clients.get(machine)
         peer = self._peers.get(machine)
         if peer is None or self.authenticator.is_banned(peer.curve_public):
             return None
-        if socket is None and self._header is not None:
+        if client is None and self._header is not None:
             try:
-                socket = connect_dealer(
+                client = MessageClient(
                     self.context,
                     self._identity.curve,
                     peer.curve_public,
                     f"tcp://{peer.host}:{peer.port}",
-                    high_water=CONSENSUS_HIGH_WATER,
-                    probe=True,
+                    self.timeouts,
+                    partial(self._on_message_progress.notify, machine, False),
                 )
             except PeerError:
                 self.dropped["no address"] += 1
                 return None
-            self._dealers[machine] = socket
+            self._message_clients[machine] = client
             self._last_connect_at[machine] = self._loop.time()
-        return socket
+        return client
 
     async def request(
         self,
@@ -668,6 +566,13 @@ class PeerTransport:
 
         A request addressed to this machine calls the handler directly, without a timeout.
 
+        Args:
+            machine: The peer's ID.
+            request: The request, whose type determines the response type.
+            timeout_s: How long to wait for a connection, and then for the peer to start responding. A long
+                request or response can take any time, provided that it keeps moving (`ProgressDeadline`).
+            on_progress: Called with the number of bytes of the response that have arrived so far.
+
         Raises:
             PeerError: With code `unreachable`, `timeout`, `busy` or `no_common_protocol`, or the code
                 returned by the peer.
@@ -675,28 +580,37 @@ class PeerTransport:
         if self._header is not None and machine == self._header.machine:
             response = self._request_handlers.handler_for(request)(Sender(machine, 0, self._header), request)
             return await response if isinstance(response, Awaitable) else response
-        client = self._rpc_clients.get(machine)
-        if client is None:
-            peer = self._peers.get(machine)
-            if peer is None or self._header is None:
-                raise PeerError("unreachable", f"Computer {machine} is unknown")
-            if self.authenticator.is_banned(peer.curve_public):
-                raise PeerError("unreachable", f"Computer {machine} is temporarily banned")
-            client = RpcClient(
-                self.context,
-                self._loop,
-                self._identity.curve,
-                peer.curve_public,
-                f"tcp://{peer.host}:{peer.files_port}",
-            )
-            self._rpc_clients[machine] = client
+        client = self._get_rpc_client(machine, is_bulk(request))
         version = self.versions.version_for(machine)
         if version is None:
             message = describe_version_mismatch(
                 machine, self.versions.incompatible[machine], self.versions.local_range
             )
             raise PeerError("no_common_protocol", message)
-        return await client.request(self._header_frames[version], request, timeout_s, on_progress)
+        responds_whole = version < PARTS_PROTOCOL and self.versions.is_known(machine)
+        header = self._header_frames[version]
+        return await client.request(header, request, timeout_s, on_progress, responds_whole=responds_whole)
+
+    def _get_rpc_client(self, machine: int, for_bulk: bool) -> RpcClient:
+        """Return one of the two connections to a peer's files port. Raises `PeerError`."""
+        client = self._rpc_clients.get(machine, {}).get(for_bulk)
+        if client is not None:
+            return client
+        peer = self._peers.get(machine)
+        if peer is None or self._header is None:
+            raise PeerError("unreachable", f"Computer {machine} is unknown")
+        if self.authenticator.is_banned(peer.curve_public):
+            raise PeerError("unreachable", f"Computer {machine} is temporarily banned")
+        client = RpcClient(
+            self.context,
+            self._identity.curve,
+            peer.curve_public,
+            f"tcp://{peer.host}:{peer.files_port}",
+            self.timeouts,
+            lambda header: self.versions.record_peer_range(machine, (header.lowest, header.highest)),
+        )
+        self._rpc_clients.setdefault(machine, {})[for_bulk] = client
+        return client
 
     def _reconnect_now(self, machine: int) -> None:
         """Reconnect to a disconnected peer that has just contacted us or may now accept our key.
@@ -716,34 +630,39 @@ class PeerTransport:
             self._reconnect_timers[machine] = self._loop.call_at(due, self._reconnect_now, machine)
             return
         self._last_connect_at[machine] = now
-        socket = self._dealers.get(machine)
-        if socket is not None and not socket_events(socket) & zmq.POLLOUT:
-            socket.disconnect(f"tcp://{peer.host}:{peer.port}")
-            socket.connect(f"tcp://{peer.host}:{peer.port}")
-        client = self._rpc_clients.get(machine)
-        if client is not None:
-            client.reconnect_now()
+        if machine in self._message_clients:
+            self._message_clients[machine].dealer.reconnect_now()
+        for client in self._rpc_clients.get(machine, {}).values():
+            client.dealer.reconnect_now()
+
+    def _on_connection_lost(self, machine: int) -> None:
+        self._message_clients[machine].channel.reset()
+        self._on_disconnect.notify(machine)
 
     def _close_outgoing(self, machine: int) -> None:
         pending = self._reconnect_timers.pop(machine, None)
         if pending is not None:
             pending.cancel()
         self._disconnect_monitor.remove(machine)
-        socket = self._dealers.pop(machine, None)
-        if socket is not None:
-            socket.close(linger=0)
-        client = self._rpc_clients.pop(machine, None)
-        if client is not None:
+        if machine in self._message_clients:
+            self._message_clients.pop(machine).close()
+        for client in self._rpc_clients.pop(machine, {}).values():
             client.close()
 
     # --- Receiving ---
 
-    def _receive_message(self, listener: RouterSocket) -> None:
+    def _receive(self, port: str, listener: RouterSocket) -> None:
         frames = listener.receive()
         started_at = time.thread_time()
         key = _authenticated_key(frames)
         try:
-            self._dispatch_message(key, frames)
+            message = self._assemble(port, key, frames)
+            sender = None if message is None else self._identify_sender(key, message[0])
+            if message is not None and sender is not None:
+                if port == CONSENSUS:
+                    self._dispatch_message(sender, message[1])
+                else:
+                    self._start_request(frames[0].bytes, key, sender, message[1])
         except InvalidDataError:
             self.dropped.record(MALFORMED, self.authenticator.machine_for_key(key))
         except Exception:
@@ -751,60 +670,67 @@ class PeerTransport:
             _log.exception("failed to handle peer message")
         self.usage.record_message(key, sum(map(len, frames)), time.thread_time() - started_at)
 
-    def _dispatch_message(self, key: bytes, frames: list[zmq.Frame]) -> None:
+    def _assemble(self, port: str, key: bytes, frames: list[zmq.Frame]) -> tuple[bytes, bytes] | None:
+        """Return (header, body) if the frames are a message or complete one. Raises `WireError`."""
+        self._incoming[port].record(key, frames)
+        machine = self.authenticator.machine_for_key(key)
+        if not (machine or self.authenticator.token_for_key(key)) or self.authenticator.is_banned(key):
+            self.dropped["not a member"] += 1
+            self.disconnect(key)
+            return None
+        if len(frames) == 3:
+            return frames[1].bytes, frames[2].bytes
+        if len(frames) != 2:
+            raise WireError("A message must have a header and a body.")
+        if not len(frames[1]):  # Connection probe.
+            return None
+        part = decode_part(frames[1].bytes)
+        channel = self._channels[port].get(key, frames[0].bytes)
+        if isinstance(part, PartAck):
+            channel.on_ack(part)
+            return None
+        if port == CONSENSUS and machine:
+            self._on_message_progress.notify(machine, True)
+        return channel.on_part(part)
+
+    def _dispatch_message(self, sender: Sender, body: bytes) -> None:
         """Decode a message and call its handler. Raises `InvalidDataError` if it is malformed."""
-        sender = self._identify_sender(CONSENSUS, key, frames)
-        if sender is None:
-            return
         if sender.token:
             self.dropped[TOKEN_MISUSE] += 1
             return
         if sender.is_superseded:
             self.dropped[SUPERSEDED] += 1
             return
-        message: Message = decode(Message, frames[2].bytes, limit=MAX_MESSAGE_BYTES)
+        message: Message = decode(Message, body, limit=MAX_MESSAGE_BYTES)
         handler = self._message_handlers.get(type(message))
         if handler is None:
             self.dropped["not expected"] += 1
         else:
             handler(sender, message)
 
-    def _receive_request(self, listener: RouterSocket) -> None:
-        frames = listener.receive()
-        started_at = time.thread_time()
-        key = _authenticated_key(frames)
-        try:
-            sender = self._identify_sender(FILES, key, frames)
-            rpc = decode(Call, frames[2].bytes, limit=MAX_MESSAGE_BYTES) if sender is not None else None
-        except InvalidDataError:
-            self.dropped.record(MALFORMED, self.authenticator.machine_for_key(key))
-            sender = rpc = None
-        self.usage.record_message(key, sum(map(len, frames)), time.thread_time() - started_at)
-        if sender is None or rpc is None:
-            return
+    def _start_request(self, route: bytes, key: bytes, sender: Sender, body: bytes) -> None:
+        """Decode a call and serve it in a task. Raises `InvalidDataError` if it is malformed."""
+        rpc = decode(Call, body, limit=MAX_MESSAGE_BYTES)
         if self._active_requests[key] >= MAX_INBOUND_REQUESTS_PER_PEER:
-            self.dropped["too many requests"] += 1
+            self._reply_busy(route, sender, rpc.number)
             return
         self._active_requests[key] += 1
-        serve = partial(self._serve_request, listener, frames[0].bytes, key, sender, rpc)
+        serve = partial(self._serve_request, route, key, sender, rpc)
         task = self._loop.create_task(self.usage.run_metered(key, serve))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _identify_sender(self, port: str, key: bytes, frames: list[zmq.Frame]) -> Sender | None:
+    def _reply_busy(self, route: bytes, sender: Sender, call_id: int) -> None:
+        self.dropped["too many requests"] += 1
+        reply = encode_error_reply(call_id, "busy", "Too many requests from this computer are being served")
+        self._listeners[FILES].write((route, self._header_frames[sender.version], reply))
+
+    def _identify_sender(self, key: bytes, frame: bytes) -> Sender | None:
         """Return the sender, or None to drop the message. Raises `WireError` for a malformed header."""
-        self._incoming[port].record(key, frames)
+        if self._header is None:
+            raise WireError("This node accepts no messages yet.")
         machine = self.authenticator.machine_for_key(key) or 0
         token = 0 if machine else self.authenticator.token_for_key(key) or 0
-        if not (machine or token) or self.authenticator.is_banned(key):
-            self.dropped["not a member"] += 1
-            self.disconnect(key)
-            return None
-        if len(frames) == 2 and not len(frames[1]):  # Connection probe.
-            return None
-        if len(frames) != 3 or self._header is None:
-            raise WireError("A message must have a header and a body.")
-        frame = frames[1].bytes
         header = self._decode_header(key, machine, frame)
         if header is None:
             return None
@@ -851,9 +777,7 @@ class PeerTransport:
         self._last_seen[machine] = header, self._loop.time()
         return True
 
-    async def _serve_request(
-        self, listener: RouterSocket, route: bytes, key: bytes, sender: Sender, rpc: Call
-    ) -> None:
+    async def _serve_request(self, route: bytes, key: bytes, sender: Sender, rpc: Call) -> None:
         call_id = rpc.number
         try:
             response = encode_reply(call_id, await self._dispatch_request(sender, rpc.request))
@@ -876,7 +800,16 @@ class PeerTransport:
             self._active_requests[key] -= 1
             if not self._active_requests[key]:
                 del self._active_requests[key]
-        if not await listener.send((route, self._header_frames[sender.version], response)):
+        await self._send_reply(route, key, sender, call_id, response)
+
+    async def _send_reply(self, route: bytes, key: bytes, sender: Sender, call_id: int, reply: bytes) -> None:
+        header = self._header_frames[sender.version]
+        # A caller that has not heard from this node yet uses its lowest version, whatever it supports.
+        may_split = min(sender.header.highest, self.versions.local_range[1]) >= PARTS_PROTOCOL
+        if may_split and len(reply) > MAX_WHOLE_BYTES:
+            if not self._channels[FILES].get(key, route).send(header, reply, call_id):
+                self._reply_busy(route, sender, call_id)
+        elif not await self._listeners[FILES].send((route, header, reply)):
             self.dropped["not sent"] += 1
 
     async def _dispatch_request(self, sender: Sender, raw: Raw) -> Any:

@@ -18,6 +18,8 @@ MAX_FRAMES = 3
 NOBLOCK = int(zmq.NOBLOCK)  # Plain ints, because combining pyzmq's enum flags costs microseconds.
 SNDMORE = int(zmq.SNDMORE) | NOBLOCK
 Context = zmq.Context[zmq.Socket[bytes]]
+HighWater = int | tuple[int, int]
+"""The maximum number of queued messages: in each direction, or (incoming, outgoing)."""
 
 
 def bind_router(
@@ -26,7 +28,7 @@ def bind_router(
     domain: bytes,
     address: str,
     *,
-    high_water: int,
+    high_water: HighWater,
 ) -> zmq.Socket[bytes]:
     """Bind a CURVE ROUTER that is authenticated by the context's ZAP handler.
 
@@ -35,7 +37,7 @@ def bind_router(
         keys: The server's key pair.
         domain: The ZAP domain.
         address: A ZeroMQ endpoint, such as `tcp://127.0.0.1:*`.
-        high_water: The maximum number of queued messages per connection and direction.
+        high_water: The queue limits of each connection.
 
     Raises:
         PortInUseError: The address cannot be bound.
@@ -70,7 +72,7 @@ def connect_dealer(
     server_key: bytes,
     address: str,
     *,
-    high_water: int,
+    high_water: HighWater,
     probe: bool = False,
 ) -> zmq.Socket[bytes]:
     """Connect a CURVE DEALER that reconnects with exponential backoff.
@@ -80,7 +82,7 @@ def connect_dealer(
         keys: The client's key pair.
         server_key: The server's pinned public key.
         address: A ZeroMQ endpoint. Peers report their own addresses, so it may be invalid.
-        high_water: The maximum number of queued messages in each direction.
+        high_water: The queue limits.
         probe: Start each new connection with an empty message.
 
     Raises:
@@ -108,17 +110,18 @@ def connect_dealer(
     return socket
 
 
-def _set_common_options(socket: zmq.Socket[bytes], high_water: int) -> None:
+def _set_common_options(socket: zmq.Socket[bytes], high_water: HighWater) -> None:
     """Set size limits, queue limits and timeouts.
 
     Dead peers are detected with TCP keepalive, because ZeroMQ heartbeats can abort the process on an
     assertion in libzmq 4.3.5.
     """
+    incoming, outgoing = (high_water, high_water) if isinstance(high_water, int) else high_water
     socket.setsockopt(zmq.LINGER, 0)
     socket.setsockopt(zmq.MAXMSGSIZE, MAX_ENCRYPTED_BYTES)
-    socket.setsockopt(zmq.SNDHWM, high_water)
-    socket.setsockopt(zmq.RCVHWM, high_water)
-    socket.setsockopt(zmq.HANDSHAKE_IVL, 5_000)
+    socket.setsockopt(zmq.SNDHWM, outgoing)
+    socket.setsockopt(zmq.RCVHWM, incoming)
+    socket.setsockopt(zmq.HANDSHAKE_IVL, 15_000)  # Several round trips, perhaps over a congested link.
     socket.setsockopt(zmq.TCP_KEEPALIVE, 1)
     socket.setsockopt(zmq.TCP_KEEPALIVE_IDLE, 2)
     socket.setsockopt(zmq.TCP_KEEPALIVE_INTVL, 2)
@@ -168,7 +171,7 @@ class RouterSocket:
         keys: CurveKeys,
         domain: bytes,
         address: str,
-        high_water: int,
+        high_water: HighWater,
         on_readable: Callable[["RouterSocket"], None],
     ) -> None:
         self._loop = loop
@@ -233,6 +236,14 @@ class RouterSocket:
 
     def close(self) -> None:
         self._reader.close()
+
+    def write(self, frames: Sequence[bytes]) -> bool:
+        """Queue a message without waiting. Return False if the recipient is gone or its queue is full."""
+        if self.socket.closed:
+            return False
+        is_written = try_send(self.socket, frames)
+        self._reader.recheck()
+        return is_written
 
     async def send(self, frames: Sequence[bytes]) -> bool:
         """Send a reply. Return False if the recipient has disconnected or its queue stays full for 5 s."""

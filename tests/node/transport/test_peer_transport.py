@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from lms_desktop.node.errors import PeerError, PortInUseError
 from lms_desktop.node.transport.authenticator import PEER_DOMAIN, AllowList
+from lms_desktop.node.transport.clients import BAD_RESPONSE
 from lms_desktop.node.transport.peer_transport import (
-    BAD_RESPONSE,
     MALFORMED,
     SPOOFED_SENDER,
     SUPERSEDED,
@@ -374,7 +374,7 @@ def garbage(header: bytes) -> dict[str, tuple[str, list[bytes]]]:
         "one frame": (MALFORMED, [b"hello"]),
         "four frames": (MALFORMED, [header, good, good, good]),
         "random header": (MALFORMED, [b"\x01\xc1\xff\x00", good]),
-        "unknown version": (UNKNOWN_VERSION, [b"\x02" + header[1:], good]),
+        "unknown version": (UNKNOWN_VERSION, [b"\x7f" + header[1:], good]),
         "empty frames": (MALFORMED, [b"", b""]),
         "body is not msgpack": (MALFORMED, [header, b"\xc1"]),
         "body is a map": (MALFORMED, [header, b"\x81\x01\x02"]),
