@@ -13,6 +13,7 @@ class ClientTimeouts:
         download_s: For autosaves or an old command that the node reads from a storage node. The node gives up
             much sooner unless data is arriving.
         outbox_s: For the node to store a write durably in its outbox.
+        piece_s: For the next piece of a file to cross the connection to a gateway.
         quorum_s: For a write to commit, before checking that there is a quorum to wait for.
         commit_s: For a write to commit, before reporting it as pending.
         first_sign_in_s: For a new user's keys to commit.
@@ -31,6 +32,7 @@ class ClientTimeouts:
     receipt_s: float = 10.0
     tutor_silence_s: float = 180.0
     tutor_commit_s: float = 1.5
+    piece_s: float = 90.0
 
 
 INTERACTIVE = ClientTimeouts()

@@ -16,8 +16,16 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.link import Link
 from lms_desktop.gateway.errors import FAILED, RefusedError, require
 from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
+from lms_desktop.gateway.pieces import PieceBuffer
 from lms_desktop.protocol import local
-from lms_desktop.protocol.gateway import PresentPermits, Refusal
+from lms_desktop.protocol.gateway import (
+    ChunkPiece,
+    FetchPiece,
+    PresentPermits,
+    PutPiece,
+    Refusal,
+    split_chunk,
+)
 from lms_desktop.protocol.rpc import HandlerRegistry, Request, ResponseT
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerUpdate
 from lms_desktop.school.courses.announcements import AnnouncementSeen
@@ -42,7 +50,7 @@ from lms_desktop.school.submissions.submissions import Submission, SubmissionWit
 from lms_desktop.school.tutor.tutor import TutorExchange
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import encrypted_size
-from lms_desktop.trust.manifest import Manifest, manifest_hash
+from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
 
@@ -63,6 +71,8 @@ COMMANDS: Final = frozenset(
 MAX_ARGUMENT_BYTES: Final = 256 << 10
 MIN_UPLOAD_COST: Final = 64 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
+PIECE_REFUND: Final = 0.75
+"""Of a call. A piece that stays in memory costs the node nothing."""
 
 log = logging.getLogger(__name__)
 
@@ -130,6 +140,8 @@ class StudentRequests:
         self._uploaded_chunks: BoundedDict[bytes, None] = BoundedDict(1_000)
         self._uploaded_manifests: BoundedDict[bytes, Manifest] = BoundedDict(8)
         self._manifest_of_chunk: BoundedDict[bytes, bytes] = BoundedDict(2_000)
+        self._incoming = PieceBuffer()
+        self._outgoing = PieceBuffer()
         self.handlers = HandlerRegistry()
         register = self.handlers.register
         register(local.Hello, self._hello)
@@ -144,6 +156,8 @@ class StudentRequests:
         register(local.GetEnvelope, self._get_envelope)
         register(local.GetCommandResult, self._call_as_author)
         register(local.GetReceipt, self._get_receipt)
+        register(PutPiece, self._put_piece)
+        register(FetchPiece, self._fetch_piece)
         register(local.PutChunk, self._put_chunk)
         register(local.PutManifest, self._put_manifest)
         register(local.FetchManifest, self._fetch_manifest)
@@ -277,11 +291,18 @@ class StudentRequests:
 
     # --- Blobs ---
 
+    async def _put_piece(self, request: PutPiece) -> None:
+        self._incoming.put(request.digest, request.index, request.data)
+        self.calls.charge(-PIECE_REFUND)
+
     async def _put_chunk(self, request: local.PutChunk) -> None:
         """Sending a chunk again is free. The node's disk reserve is left to the lab."""
-        cost = 0 if request.digest in self._uploaded_chunks else max(len(request.data), MIN_UPLOAD_COST)
-        with _spending(self._upload_bytes, cost):
-            await self._call(replace(request, essential=False), Bulkhead.UPLOAD)
+        data = self._incoming.take(request.digest) + request.data
+        is_repeated = request.digest in self._uploaded_chunks
+        if is_repeated and chunk_hash(data) != request.digest:  # only the last piece, after a lost reply
+            return
+        with _spending(self._upload_bytes, 0 if is_repeated else max(len(data), MIN_UPLOAD_COST)):
+            await self._call(replace(request, data=data, essential=False), Bulkhead.UPLOAD)
         self._uploaded_chunks[request.digest] = None
 
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
@@ -312,6 +333,21 @@ class StudentRequests:
         data = await self._call(request, Bulkhead.DOWNLOAD)
         self._download_bytes.charge(len(data))
         return data
+
+    async def _fetch_piece(self, request: FetchPiece) -> ChunkPiece:
+        """Access is checked for the first piece, and for any that is no longer in memory."""
+        digest = request.digest
+        if request.index and self._outgoing.get(digest):
+            self.calls.charge(-PIECE_REFUND)
+        else:
+            for index, piece in enumerate(split_chunk(await self._fetch_chunk(local.FetchChunk(digest)))):
+                self._outgoing.put(digest, index, piece)
+        pieces = self._outgoing.get(digest)
+        require(request.index in pieces)
+        remaining = len(pieces) - 1 - request.index
+        if not remaining:
+            self._outgoing.take(digest)
+        return ChunkPiece(pieces[request.index], remaining)
 
     # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
 

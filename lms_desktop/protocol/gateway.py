@@ -10,6 +10,9 @@ Each binary message is one record:
 
 Requests are idempotent, so a device that reconnects resends them unchanged. It may open a second connection
 for files, so that they do not delay other calls.
+
+A browser sees nothing of a message until all of it has arrived, and a chunk takes 33 s at 256 kbit/s. So from
+version 2, chunks travel in pieces. Each reply shows progress, and a broken connection loses few pieces.
 """
 
 from enum import StrEnum
@@ -19,12 +22,17 @@ from msgspec import Meta
 
 from lms_desktop.protocol.local import Extensible
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.wire import Count, Hash, Number
+from lms_desktop.trust.manifest import MAX_CHUNK_BYTES
+from lms_desktop.wire import Count, Hash, Number, Record
 
-PROTOCOLS: Final = (1, 1)
+PROTOCOLS: Final = (1, 2)
 """The lowest and highest supported versions of this protocol."""
 API_PATH: Final = "/api"
 MAX_PERMITS: Final = 1_000
+PIECES_VERSION: Final = 2
+PIECE_BYTES: Final = 64 << 10
+
+PieceIndex = Annotated[int, Meta(ge=0, le=MAX_CHUNK_BYTES // PIECE_BYTES)]
 
 
 class Refusal(StrEnum):
@@ -57,6 +65,34 @@ class SignIn(Request[bytes]):
     proof: Annotated[bytes, Meta(max_length=1024)]
 
 
+class PutPiece(Request[None]):
+    """Send a piece of a chunk. The last piece follows the others in a `PutChunk`, which stores them all."""
+
+    SINCE = 2
+
+    digest: Hash
+    index: PieceIndex
+    data: Annotated[bytes, Meta(max_length=PIECE_BYTES)]
+
+
+class ChunkPiece(Record):
+    """A piece of a chunk. `remaining` counts the pieces after it."""
+
+    SINCE = 2
+
+    data: Annotated[bytes, Meta(max_length=PIECE_BYTES)]
+    remaining: PieceIndex
+
+
+class FetchPiece(Request[ChunkPiece]):
+    """Get a piece of what `FetchChunk` would return."""
+
+    SINCE = 2
+
+    digest: Hash
+    index: PieceIndex
+
+
 class PresentPermits(Request[None]):
     """Prove which work for selected students is assigned to the caller. Sent again on each connection.
 
@@ -65,3 +101,8 @@ class PresentPermits(Request[None]):
     """
 
     permits: Annotated[tuple[tuple[Number, Count, Hash], ...], Meta(max_length=MAX_PERMITS)]
+
+
+def split_chunk(chunk: bytes) -> list[bytes]:
+    """Return a chunk's pieces. There is at least one."""
+    return [chunk[start : start + PIECE_BYTES] for start in range(0, len(chunk), PIECE_BYTES)] or [b""]

@@ -5,6 +5,7 @@
     OWNER/draft/NAME             typed text, in UTF-8
     OWNER/upload/ID              `uploads.StoredUpload`
     OWNER/file/ID/INDEX          the contents of its files
+    OWNER/file/ID/key            the item key that encrypts them, from the first attempt on
     OWNER/arrival/ASSIGNMENT/..  `trust.receipts.ArrivalReceipt`
 
 OWNER names the school and the student, so that unsent work survives pairing again and is never submitted as

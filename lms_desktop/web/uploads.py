@@ -3,7 +3,7 @@
 An upload's command ID is stored before anything is sent, and every attempt uses it. The ledger applies an ID
 once, so neither a retry nor a second tab can submit twice. The files are deleted only when the submission has
 committed and been replicated. Until then it is sent again, with its first arrival proof, if the gateway's
-computer loses it or is replaced.
+computer loses it or is replaced. Its item key is stored too, so that an attempt sends only missing chunks.
 """
 
 import asyncio
@@ -38,6 +38,7 @@ from lms_desktop.client.submissions.receipts import load_arrival_receipt
 from lms_desktop.client.submissions.submit import (
     PendingUpload,
     PreparedSubmission,
+    UploadKey,
     check_comment,
     has_submitted_since,
     list_waiting_versions,
@@ -51,6 +52,7 @@ from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId, Envelope
+from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, ArrivalProof, ArrivalReceipt
 from lms_desktop.web.storage import DeviceStorage
@@ -282,7 +284,7 @@ class UploadQueue:
             except NodeRequestError as error:
                 if error.code not in (Refusal.QUOTA, "rejected"):
                     raise
-                # Each attempt starts over, so retries would spend the quota as fast as it refills.
+                # Retries would spend the quota as fast as it refills.
                 await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
         except Exception as error:
             is_expected = isinstance(error, ClientError)
@@ -360,8 +362,22 @@ class UploadQueue:
                 upload.queued_ms,
             )
             return await resume_upload(
-                session, upload=pending, on_progress=lambda sent: report(sent.done, sent.total)
+                session,
+                upload=pending,
+                key=await self._key(upload_id),
+                on_progress=lambda sent: report(sent.done, sent.total),
             )
+
+    async def _key(self, upload_id: str) -> UploadKey:
+        name = f"{await self._owner()}file/{upload_id}/key"
+        if stored := await self._storage.read(name):
+            return UploadKey(stored, is_used=True)
+        item_key = generate_item_key()
+        await self._storage.write({name: item_key})
+        if await self._load(upload_id) is None:  # Another tab has just finished or deleted the upload.
+            await self._storage.write({name: None})
+            raise _missing_error()
+        return UploadKey(item_key, is_used=False)
 
     @contextlib.asynccontextmanager
     async def _prepared(self, session: Session, upload_id: str) -> AsyncIterator[PreparedSubmission]:

@@ -287,7 +287,7 @@ def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
                         assert getattr(request, "author", people[1]) == people[1], name
         assert answered & QUERIES.keys() == {name for name, spec in QUERIES.items() if spec.remote}
         assert answered - QUERIES.keys() <= {
-            *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits"),
+            *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
             *("ListOutbox", "GetEnvelope", "GetCommandResult", "GetReceipt"),
         }
 

@@ -163,6 +163,23 @@ def test_an_upload_continues_with_the_interrupted_chunk(classroom: Classroom) ->
     with_phone(classroom, scenario)
 
 
+def test_a_reopened_tab_sends_only_the_missing_chunks(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        scan = ChosenFile("scan.bin", random.Random(2).randbytes(5 << 20))
+        phone.cut_at = "PutChunk", 4
+        async with phone.tab() as app:
+            await app.uploads.add(classroom.assignment, "Essay", [scan])
+            await eventually(lambda: phone.lost)
+        phone.is_online = True
+        phone.cut_at = None
+        phone.sent.clear()
+        async with phone.tab():
+            assert await phone.submitted() == [[scan]]
+        assert phone.sent.count("PutChunk") <= 2
+
+    with_phone(classroom, scenario)
+
+
 @pytest.mark.parametrize("request_name", ["PutChunk", "Submit"])
 def test_work_is_submitted_once_after_a_lost_reply_and_a_closed_tab(
     classroom: Classroom, request_name: str

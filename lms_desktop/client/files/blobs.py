@@ -97,23 +97,25 @@ async def upload_files(
     key: FileKey | None = None,
     on_progress: Progress | None = None,
     trailer: bytes = b"",
+    is_resumed: bool = False,
 ) -> bytes:
     """Store checked files on the local node as one blob and return its manifest hash.
 
     Args:
         key: Encrypts the blob. If None, it is stored as plaintext.
         trailer: Appended after the last file.
+        is_resumed: Ask first which chunks are missing, and send only those. The files are read twice.
 
     Raises:
         InvalidFileError: A file has changed since it was checked.
         NodeRequestError: The node's disk is full.
     """
     source = UploadSource(files, key, trailer)
-    hashes, total = await _put_chunks(link, source, on_progress, wanted=None)
+    hashes, total = await _put_chunks(link, source, on_progress, wanted=set() if is_resumed else None)
     manifest = Manifest(total, source.chunk_size, tuple(hashes)).encode()
     missing = await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S)
-    if missing:  # the node restarted before these were durable
-        await _put_chunks(link, source, None, wanted=set(missing))
+    if missing:  # also if the node restarted before these were durable
+        await _put_chunks(link, source, on_progress if is_resumed else None, wanted=set(missing))
     return manifest_hash(manifest)
 
 

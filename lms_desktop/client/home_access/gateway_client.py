@@ -1,8 +1,8 @@
 """A device's client for the gateway (see `protocol.gateway`), natively and in a web browser.
 
-It runs on the caller's event loop. Requests are idempotent, so it resends them after reconnecting, and an
-upload continues with the chunk that was interrupted. Chunks have a connection of their own, since on a slow
-line they would delay other calls beyond their timeouts.
+It runs on the caller's event loop. Requests are idempotent, so it resends them after reconnecting, and a
+transfer continues with the pieces that were interrupted. Chunks have a connection of their own, so that other
+calls do not wait behind them. A call times out only after a silence, never while replies keep arriving.
 """
 
 import asyncio
@@ -10,7 +10,7 @@ import contextlib
 import logging
 import random
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from itertools import count
 from typing import Any, Final, Protocol, cast
 
@@ -34,7 +34,19 @@ from lms_desktop.client.link import (
 )
 from lms_desktop.client.timeouts import REMOTE, ClientTimeouts
 from lms_desktop.i18n import _
-from lms_desktop.protocol.gateway import MAX_PERMITS, PROTOCOLS, Challenge, PresentPermits, Refusal, SignIn
+from lms_desktop.protocol.gateway import (
+    MAX_PERMITS,
+    PIECE_BYTES,
+    PIECES_VERSION,
+    PROTOCOLS,
+    Challenge,
+    FetchPiece,
+    PresentPermits,
+    PutPiece,
+    Refusal,
+    SignIn,
+    split_chunk,
+)
 from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, FetchChunk, NodeStatus, PutChunk, Subscribe
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Reply, Request, ResponseT, encode_call
 from lms_desktop.school.home_access.devices import GrantRow
@@ -45,6 +57,8 @@ MIN_RECONNECT_S: Final = 0.25
 MAX_RECONNECT_S: Final = 20.0
 SLOWEST_BYTES_PER_S: Final = 8_000
 """A call's timeout is extended by the time that sending it takes at this rate."""
+PIECES_IN_FLIGHT: Final = 4
+"""Enough for 14 Mbit/s at a round trip of 150 ms. At 256 kbit/s, they fill the line for 8 s."""
 _HANDSHAKE_ID = 1
 _SUBSCRIBE_ID = 2
 _PERMITS_ID = 3
@@ -125,7 +139,15 @@ class _Channel:
         self.socket: Socket | None = None
         self.calls: dict[int, tuple[bytes, asyncio.Future[Reply | ClientError]]] = {}
         self.received = 0
+        self.replies = 0  # `received` without events
         self.wake = asyncio.Event()
+
+    async def send(self, frame: bytes) -> None:
+        if self.socket is None:
+            self.wake.set()
+        else:
+            with contextlib.suppress(OSError):  # it is resent on the next connection
+                await self.socket.send(frame)
 
     def resolve(self, number: int, outcome: Reply | ClientError) -> None:
         if number in self.calls and not (future := self.calls[number][1]).done():
@@ -162,6 +184,8 @@ class GatewayClient(Link):
         self._control = _Channel()
         self._files = _Channel()
         self._chunk_lock = asyncio.Lock()  # so that a chunk's timeout excludes the wait for earlier ones
+        self._transferred: dict[bytes, int] = {}
+        self._version = PROTOCOLS[0]
         self._call_ids = count(_FIRST_CALL_ID)
         self._attempted = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
@@ -202,14 +226,49 @@ class GatewayClient(Link):
             channel.fail_all(self.problem)
 
     async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
+        """See `Link.call`. Chunks ignore `timeout_s`, and fail after a silence of `timeouts.piece_s`."""
+        if isinstance(request, PutChunk | FetchChunk):
+            return cast(ResponseT, await self._transfer(request))
         timeout_s = self.timeouts.call_s if timeout_s is None else timeout_s
-        if type(request) not in (PutChunk, FetchChunk):
-            response = _unwrap(request, await self._exchange(self._control, request, timeout_s))
-            if isinstance(response, NodeStatus):  # the clock to correct is this device's, not the node's
-                return cast(ResponseT, replace(response, ahead_ms=self.ahead_ms))
-            return response
+        response = _unwrap(request, await self._exchange(self._control, request, timeout_s))
+        if isinstance(response, NodeStatus):  # the clock to correct is this device's, not the node's
+            return cast(ResponseT, replace(response, ahead_ms=self.ahead_ms))
+        return response
+
+    async def _transfer(self, request: PutChunk | FetchChunk) -> bytes | None:
+        digest = request.digest
         async with self._chunk_lock:
-            return _unwrap(request, await self._exchange(self._files, request, timeout_s))
+            self._transferred = {digest: 0}
+            if self._version < PIECES_VERSION:
+                return cast(bytes | None, await self._call_for_file(request))
+            if isinstance(request, PutChunk):
+                *pieces, last = split_chunk(request.data)
+                await self._call_for_pieces([PutPiece(digest, *piece) for piece in enumerate(pieces)])
+                await self._call_for_file(replace(request, data=last))
+                return None
+            (first,) = await self._call_for_pieces([FetchPiece(digest, 0)])
+            rest = await self._call_for_pieces([FetchPiece(digest, 1 + n) for n in range(first.remaining)])
+            return b"".join(piece.data for piece in (first, *rest))
+
+    async def _call_for_pieces(self, requests: Sequence[PutPiece | FetchPiece]) -> list[Any]:
+        window = asyncio.Semaphore(PIECES_IN_FLIGHT)
+
+        async def call(request: PutPiece | FetchPiece) -> object:
+            async with window:
+                response = await self._call_for_file(request)
+            self._transferred[request.digest] += PIECE_BYTES
+            return response
+
+        tasks = [asyncio.create_task(call(request)) for request in requests]
+        try:
+            return await asyncio.gather(*tasks)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _call_for_file(self, request: Request[Any]) -> Any:
+        return _unwrap(request, await self._exchange(self._files, request, self.timeouts.piece_s))
 
     async def present_permits(self, permits: tuple[tuple[int, int, bytes], ...]) -> None:
         if (request := PresentPermits(permits[-MAX_PERMITS:])) != self._permits:
@@ -228,20 +287,27 @@ class GatewayClient(Link):
         outcome: asyncio.Future[Reply | ClientError] = asyncio.get_running_loop().create_future()
         channel.calls[number] = frame, outcome
         received = channel.received
+        timeout_s += len(frame) / SLOWEST_BYTES_PER_S
         try:
-            async with asyncio.timeout(timeout_s + len(frame) / SLOWEST_BYTES_PER_S):
-                if channel.socket is None:
-                    channel.wake.set()
-                else:
-                    with contextlib.suppress(OSError):  # it is resent on the next connection
-                        await channel.socket.send(frame)
-                return await outcome
+            async with asyncio.timeout(timeout_s):
+                await channel.send(frame)
+            while not outcome.done():
+                received = channel.received
+                replies = self._count_replies(channel)
+                await asyncio.wait([outcome], timeout=timeout_s)
+                if self._count_replies(channel) == replies and not outcome.done():
+                    raise TimeoutError
+            return outcome.result()
         except TimeoutError:
             if channel.received == received:  # a phone that changes networks leaves its sockets half open
                 await channel.disconnect()
             return _offline_error()
         finally:
             del channel.calls[number]
+
+    def _count_replies(self, channel: _Channel) -> int:
+        """Count the replies behind which a call on `channel` may have waited. Files fill the whole line."""
+        return channel.replies + self._files.replies
 
     async def _maintain(self, channel: _Channel) -> None:
         """Reconnect with exponential backoff and jitter. The files channel connects only when it is used."""
@@ -272,7 +338,8 @@ class GatewayClient(Link):
             self.ahead_ms = round((challenge.time_ms / 1000 - time.time()) / 60) * 60_000
             proof = DeviceProof(self._device.public, challenge.nonce, self._origin)
             signed = proof.sign(challenge.cluster_id, self._device.signing)
-            request = SignIn(min(PROTOCOLS[1], challenge.highest), signed.raw)
+            self._version = min(PROTOCOLS[1], challenge.highest)
+            request = SignIn(self._version, signed.raw)
             self._grant = decode(GrantRow, await answer_challenge(socket, request, self.timeouts.handshake_s))
             if channel is self._control:
                 await socket.send(encode_call(_SUBSCRIBE_ID, Subscribe()))
@@ -302,6 +369,7 @@ class GatewayClient(Link):
     def _deliver(self, channel: _Channel, reply: Reply) -> None:
         channel.received += 1
         if reply.number:
+            channel.replies += 1
             channel.resolve(reply.number, reply)
         elif reply.error is None:
             self._dispatch_event(reply.response)

@@ -177,6 +177,18 @@ class PendingUpload(Record):
     missing_file: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class UploadKey:
+    """An item key that is kept between attempts, so that they all produce the same chunks.
+
+    Attributes:
+        is_used: An earlier attempt may have stored some of them.
+    """
+
+    item_key: bytes
+    is_used: bool
+
+
 async def prepare_submission(
     session: Session,
     *,
@@ -390,6 +402,7 @@ async def resume_upload(
     session: Session,
     *,
     upload: PendingUpload,
+    key: UploadKey | None = None,
     on_progress: Callable[[SubmissionProgress], None] | None = None,
 ) -> OutboxItem:
     """Resume an interrupted submission.
@@ -401,7 +414,7 @@ async def resume_upload(
         InvalidFileError: A file is missing or has changed. The upload is discarded.
     """
     try:
-        return await _encrypt_and_queue(session, upload, on_progress)
+        return await _encrypt_and_queue(session, upload, on_progress, key)
     except InvalidFileError:  # Cannot be resumed, so report it only once.
         await discard_upload(session, upload=upload)
         raise
@@ -556,7 +569,10 @@ async def _record_upload(
 
 
 async def _encrypt_and_queue(
-    session: Session, upload: PendingUpload, on_progress: Callable[[SubmissionProgress], None] | None
+    session: Session,
+    upload: PendingUpload,
+    on_progress: Callable[[SubmissionProgress], None] | None,
+    key: UploadKey | None = None,
 ) -> OutboxItem:
     assignment = upload.assignment
     keys = session.keys
@@ -564,7 +580,7 @@ async def _encrypt_and_queue(
     row = await get_assignment(session, assignment)
     command_id = CommandRef(session.person.number, upload.client_session, 0)
     context = command_id.context(SUBMISSION, row.course, assignment)
-    item_key = generate_item_key()
+    item_key = key.item_key if key else generate_item_key()
     files = tuple(entry.file for entry in upload.files)
     nonce = await find_claim_nonce(session, files) or generate_file_nonce()
     staff = await decryptor.staff_recipient(row.course, session.person.number)
@@ -584,6 +600,7 @@ async def _encrypt_and_queue(
         key=FileKey(item_key, context),
         on_progress=report_progress,
         trailer=file_list,
+        is_resumed=key is not None and key.is_used,
     )
     command = Submission(
         assignment,
