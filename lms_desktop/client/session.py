@@ -510,6 +510,17 @@ class Session:
             timeout_s=self.link.timeouts.outbox_s,
         )
 
+    async def enqueue_together(
+        self, commands: Sequence[tuple[Envelope, bytes | None]], label: str
+    ) -> tuple[OutboxItem, ...]:
+        """Like `enqueue` for (envelope, manifest) pairs. A crash leaves all of them queued, or none."""
+        await self.checkpoints.ensure_current()
+        request = SubmitBatch(
+            tuple((envelope.raw, _shorten_label(label)) for envelope, _manifest in commands),
+            tuple(manifest for _envelope, manifest in commands),
+        )
+        return await self.link.call(request, timeout_s=self.link.timeouts.outbox_s)
+
     async def pending(self) -> tuple[OutboxItem, ...]:
         """Return the user's outbox items that are not yet durably replicated."""
         return tuple(

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Coroutine, Sequence
 from functools import partial
+from itertools import chain, repeat
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.blob_policy import BlobPolicy
@@ -224,11 +225,15 @@ class AppService:
         return _saved_record(self._dispatcher.submit(request.envelope, None, request.label))
 
     async def _submit_batch(self, request: local.SubmitBatch) -> tuple[OutboxItem, ...]:
-        saves = [self._dispatcher.submit(envelope, None, label) for envelope, label in request.commands]
+        commands = list(zip(request.commands, chain(request.manifests, repeat(None)), strict=False))
+        for (envelope, _label), manifest in commands:
+            if manifest is not None:
+                await self._require_blob(envelope, manifest)
+        saves = [self._dispatcher.submit(raw, manifest, label) for (raw, label), manifest in commands]
         return tuple(item.as_record() for item in await asyncio.shield(asyncio.gather(*saves)))
 
-    async def _submit_file(self, request: local.Submit, manifest: bytes) -> OutboxItem:
-        if (attached_blob(Envelope.parse(request.envelope)) or (None,))[0] != manifest:
+    async def _require_blob(self, envelope: bytes, manifest: bytes) -> None:
+        if (attached_blob(Envelope.parse(envelope)) or (None,))[0] != manifest:
             raise RequestRejectedError(
                 "malformed", translatable("The attached file does not match the request")
             )
@@ -238,6 +243,9 @@ class AppService:
                 translatable("The file was only partly saved on this computer"),
                 hint=translatable("Choose the file again."),
             )
+
+    async def _submit_file(self, request: local.Submit, manifest: bytes) -> OutboxItem:
+        await self._require_blob(request.envelope, manifest)
 
         def attest(envelope: Envelope) -> bytes | None:
             waiting = self._outbox.waiting_arrivals(envelope.author)

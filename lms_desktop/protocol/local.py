@@ -586,12 +586,18 @@ class Submit(Request[OutboxItem]):
 
 
 class SubmitBatch(Request[Annotated[tuple[OutboxItem, ...], Meta(max_length=MAX_BATCH_COMMANDS)]]):
-    """Like `Submit` for commands without blobs, with one disk write. After an error, some may be queued."""
+    """Like `Submit` for several commands, with one disk write. After an error, some may be queued.
+
+    Attributes:
+        commands: (envelope, label) pairs.
+        manifests: Empty if no command has a blob, and otherwise each command's manifest hash or nil.
+    """
 
     commands: Annotated[
         tuple[tuple[bytes, Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]], ...],
         Meta(max_length=MAX_BATCH_COMMANDS),
     ]
+    manifests: Annotated[tuple[Hash | None, ...], Meta(max_length=MAX_BATCH_COMMANDS), Since(2)] = ()
 
 
 class Drop(Request[OutboxItem]):

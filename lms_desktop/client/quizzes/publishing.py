@@ -35,7 +35,6 @@ from lms_desktop.client.records import (
 )
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave, draft_reference
@@ -207,11 +206,7 @@ async def _send_with_keys(
         build = await prepare_save(session, record, address, None, release=False)
         command_id = CommandRef(first.author, first.client_session, seq)
         envelopes.append((session.sign(session.keys, command_id, build(command_id)), blob))
-
-    async def enqueue() -> list[OutboxItem]:
-        return [await session.enqueue(envelope, blob, label) for envelope, blob in envelopes]
-
-    for item in await asyncio.shield(enqueue()):  # Closing the editor must not leave a quiz without its keys.
+    for item in await session.enqueue_together(envelopes, label):
         if not (await session.wait_for_outcome(item, label)).state.is_settled:
             return
     if replaced is not None:

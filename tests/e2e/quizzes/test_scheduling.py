@@ -2,6 +2,7 @@
 
 import asyncio
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
 import pytest
@@ -30,12 +31,18 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import build_key, publish_quiz_draft, save_quiz_draft
+from lms_desktop.client.quizzes.bank.quiz_drafts import (
+    build_key,
+    outline,
+    publish_quiz_draft,
+    save_quiz_draft,
+)
 from lms_desktop.client.quizzes.proctoring import start_sitting
 from lms_desktop.client.records import load_records
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.protocol.local import Submit, SubmitBatch
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.courses.assignments import get_assignment, list_assignments
@@ -198,6 +205,28 @@ def test_unpublishing_keeps_a_corrected_key(classroom: Classroom) -> None:
         await publishing.replace_answer_key(staff, quiz, paper, key)
         number = await publish_quiz_draft(bank, SLOT, await unpublish(bank))
         assert await take(staff, classroom.students[0], number, "HOH") == (WATER.text, 100)
+
+    asyncio.run(scenario())
+
+
+def test_an_app_that_dies_while_publishing_leaves_no_quiz_without_its_key(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff = classroom.instructor
+        bank, draft = await write_quiz(classroom)
+        call = staff.link.call
+
+        async def die_after_the_first_write(request: Any, **options: Any) -> Any:
+            response = await call(request, **options)
+            if isinstance(request, Submit | SubmitBatch):
+                raise SystemError
+            return response
+
+        key = await build_key(bank, draft.plan)
+        with patch.object(staff.link, "call", die_after_the_first_write), pytest.raises(SystemError):
+            await publishing.publish_quiz(staff, bank.course, outline(draft, staff.zone), key, SLOT)
+        await eventually(lambda: load_records(staff, QuizAnswerKey, course=bank.course))
+        number = (await plan_item(staff, bank.course)).record
+        assert await take(staff, classroom.students[0], number, "H2O") == (WATER.text, 100)
 
     asyncio.run(scenario())
 
