@@ -53,17 +53,25 @@ async def publish(session: Session, *, course: int, content: Announcement) -> Wr
     return await session.send(AnnouncementPublish(course or None, content), label=label)
 
 
-async def edit(session: Session, *, announcement: int, replaces: int, content: Announcement) -> WriteResult:
+async def edit(
+    session: Session,
+    *,
+    announcement: int,
+    replaces: int,
+    content: Announcement,
+    previous: Announcement | None = None,
+) -> WriteResult:
     """Save a new revision of an announcement.
 
     Args:
         replaces: The revision that the edit is based on.
+        previous: See `send_edit`.
 
     Raises:
         EditConflictError: Someone else edited the announcement first.
     """
     command = partial(AnnouncementEdit, announcement)
-    return await send_edit(session, command, announcement, replaces, content)
+    return await send_edit(session, command, announcement, replaces, content, previous)
 
 
 async def withdraw(session: Session, *, announcement: int, withdrawn: bool = True) -> WriteResult:

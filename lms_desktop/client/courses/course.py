@@ -23,7 +23,7 @@ from lms_desktop.client.courses.drafts import (
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
 from lms_desktop.client.courses.versions import (
-    find_queued_revision,
+    content_to_edit,
     get_stored_files,
     list_revisions,
     send_edit,
@@ -281,16 +281,19 @@ async def prepare_course(
     return build
 
 
-async def edit_course(session: Session, *, course: int, replaces: int, content: Course) -> WriteResult:
+async def edit_course(
+    session: Session, *, course: int, replaces: int, content: Course, previous: Course | None = None
+) -> WriteResult:
     """Save a new revision of a course's details.
 
     Args:
         replaces: The revision that the edit is based on.
+        previous: See `send_edit`.
 
     Raises:
         EditConflictError: Someone else edited the course first.
     """
-    return await send_edit(session, partial(CourseEdit, course), course, replaces, content)
+    return await send_edit(session, partial(CourseEdit, course), course, replaces, content, previous)
 
 
 async def archive_course(session: Session, *, course: int, archived: bool = True) -> WriteResult:
@@ -340,9 +343,8 @@ async def add_material(
 
 async def get_material_to_edit(session: Session, material: int) -> MaterialRow:
     """Like `get_material`, with the content of the user's last edit if that still waits in the outbox."""
-    queued = await find_queued_revision(session, material, Material)
     row = await get_material(session, material)
-    return row if queued is None else replace(row, content=queued[1])
+    return replace(row, content=await content_to_edit(session, material, row.content))
 
 
 async def edit_material(

@@ -208,9 +208,8 @@ async def get_section(session: Session, *, course: int, section: int) -> Section
 
 async def edit_section(session: Session, *, section: SectionRow, content: Section) -> WriteResult:
     """Change a heading. Raises `EditConflictError` if someone else changed it first."""
-    return await send_edit(
-        session, partial(SectionEdit, section.section), section.section, section.revision, content
-    )
+    command = partial(SectionEdit, section.section)
+    return await send_edit(session, command, section.section, section.revision, content, section.content)
 
 
 async def remove_section(session: Session, *, section: int) -> WriteResult:

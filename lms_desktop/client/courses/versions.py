@@ -44,9 +44,10 @@ def merge_edit(base: C, edited: C, current: C) -> C:
     return replace(current, **changed)
 
 
-async def find_queued_revision(session: Session, item_id: int, content_type: type[C]) -> tuple[int, C] | None:
-    """Return the ID and content of the user's last edit of an item, if it is still in the outbox."""
-    return await find_queued_edit(session, f"revision/{item_id}", content_type)
+async def content_to_edit(session: Session, item_id: int, committed: C) -> C:
+    """Return what a form starts from: the user's last edit if it is still in the outbox, or `committed`."""
+    queued = await find_queued_edit(session, f"revision/{item_id}", type(committed))
+    return committed if queued is None else queued[1]
 
 
 async def send_edit(
@@ -66,12 +67,12 @@ async def send_edit(
     Args:
         build_command: Builds the edit command from the revision to replace and the new content.
         base_revision: The revision that the user started from.
-        previous: What the same form saved last, so that changing a field back counts as an edit.
+        previous: What the form started from or saved last, so that changing a field back counts as an edit.
 
     Raises:
         EditConflictError: Someone else edited the item first. A retry applies the changes to their revision.
     """
-    queued = await find_queued_revision(session, item_id, type(content))
+    queued = await find_queued_edit(session, f"revision/{item_id}", type(content))
     uncommitted = await session.uncommitted_ids()
     revisions = {row.revision: row.content for row in await list_revisions(session, type(content), item_id)}
     replaces, newer = session.edits.get(base_revision, queued or (base_revision, content))

@@ -101,7 +101,11 @@ class CourseDialog(FormDialog):
             self.course = (await courses_api.create_course(self.session, content)).record_id
         else:
             await courses_api.edit_course(
-                self.session, course=self.course, replaces=self._old.revision, content=content
+                self.session,
+                course=self.course,
+                replaces=self._old.revision,
+                content=content,
+                previous=self._initial,
             )
 
 

@@ -1,5 +1,6 @@
 """The staff page of an assignment or quiz."""
 
+import dataclasses
 from collections.abc import Callable, Sequence
 from functools import partial
 
@@ -14,6 +15,7 @@ from lms_desktop.client.courses.course import (
 )
 from lms_desktop.client.courses.drafts import copy_as_draft
 from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_availability, format_datetime, format_due, now_ms
@@ -133,7 +135,8 @@ class CourseworkPage(Page):
             course = (await get_assignment(self.session, route.key)).course
             item = route.key
         if work := await find_coursework(self.session, course, item):
-            return work
+            content = await content_to_edit(self.session, work.record, work.content)
+            return dataclasses.replace(work, content=content)
         if self.work is not None and (self.work.draft or self.work.quiz_draft):
             return None
         if is_new:
