@@ -43,7 +43,8 @@ class WebAsset:
     @property
     def url(self) -> str:
         registry = os.environ.get("NPM_CONFIG_REGISTRY", NPM).rstrip("/")
-        return self.wheel_url or f"{registry}/{self.name}/-/{self.name}-{self.version}.tgz"
+        unscoped = self.name.rpartition("/")[2]
+        return self.wheel_url or f"{registry}/{self.name}/-/{unscoped}-{self.version}.tgz"
 
 
 ASSETS: Final = (
@@ -101,6 +102,18 @@ ASSETS: Final = (
                 f"wasm/LICENSE_{name}": f"licences/pdfjs-{name.lower()}.txt"
                 for name in ("JBIG2", "OPENJPEG", "QCMS")
             },
+        },
+    ),
+    WebAsset(
+        "@cantoo/pdf-lib",
+        "2.11.1",
+        "MIT AND 0BSD",
+        "ac92ff4a16a1cb89779c649f627f6fad8b37ceaca87a8a1eef98fa5fd47d5fe1",
+        {
+            "dist/pdf-lib.esm.min.js": "vendor/pdf-lib.mjs",
+            "LICENSE.md": "licences/pdf-lib.txt",
+            "src/packages/upng/LICENSE": "licences/pdf-lib-upng.txt",
+            "src/packages/standard-fonts/LICENSE.md": "licences/pdf-lib-standard-fonts.txt",
         },
     ),
     WebAsset(

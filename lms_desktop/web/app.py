@@ -20,7 +20,9 @@ from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import Changed, ItemChanged
 from lms_desktop.trust.devices import DeviceKey
 from lms_desktop.web.elements import Element
+from lms_desktop.web.photos import PhotoEditor
 from lms_desktop.web.screen_cache import ScreenCache
+from lms_desktop.web.selections import SelectionStore
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.web.uploads import UploadQueue
 from lms_desktop.wire import Hash, Record, WireError, decode, encode
@@ -69,11 +71,15 @@ class App:
         storage: DeviceStorage,
         folder: Path,
         on_event: Callable[[str, object], None],
+        photos: PhotoEditor,
     ) -> None:
         self.status = DeviceStatus("connecting")
         self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
         self.screens = ScreenCache(storage)
         self.prefetch_lock = asyncio.Lock()
+        self.selections = SelectionStore(
+            storage, folder, self._owner, self.uploads, photos, lambda: self.emit("uploads")
+        )
         self._open_socket = open_socket
         self._origin = origin
         self._storage = storage

@@ -13,7 +13,7 @@ import logging
 import pkgutil
 import random
 import tempfile
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final
 
@@ -34,6 +34,7 @@ from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.web.app import App, unexpected_error
+from lms_desktop.web.photos import MAX_PIXELS, ReducedImage
 from lms_desktop.web.uploads import ChosenFile
 
 _BUILT_IN: Final = {"pair": App.pair, "forget": App.forget}
@@ -104,6 +105,25 @@ class BrowserStorage:
             ) from error
 
 
+class BrowserPhotoEditor:
+    """A `PhotoEditor` on the browser's canvas and pdf-lib."""
+
+    async def reduce(self, data: bytes, media_type: str, turns: int) -> ReducedImage | None:
+        try:
+            image = await asyncio.shield(js.photos.reduce(to_js(data), media_type, MAX_PIXELS, turns))
+        except JsException as error:
+            log.warning("an image could not be reduced: %s", error)
+            return None
+        return ReducedImage(image.data.to_bytes(), image.thumbnail.to_bytes(), image.isSmaller)
+
+    async def combine(self, images: Sequence[tuple[bytes, str]]) -> bytes | None:
+        try:
+            return bytes((await asyncio.shield(js.photos.combine(to_js(images)))).to_bytes())
+        except JsException as error:
+            log.warning("a PDF could not be made: %s", error)
+            return None
+
+
 class PageBridge:
     """Runs the page's calls. "due.load" is `load(app, **parameters)` in `screens/due.py`."""
 
@@ -115,6 +135,7 @@ class PageBridge:
             BrowserStorage(),
             Path(tempfile.gettempdir()),
             lambda name, detail: _post(event=name, detail=detail),
+            BrowserPhotoEditor(),
         )
         self._calls: dict[int, asyncio.Task[None]] = {}
         self._running: asyncio.Task[None] | None = None

@@ -3,6 +3,8 @@
     device                       `app.PairedDevice`
     screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
     OWNER/draft/NAME             typed text, in UTF-8
+    OWNER/selection/ASSIGNMENT   `selections.StoredSelection`
+    OWNER/selected/ASSIGNMENT/.. the originals, reduced copies and thumbnails of its files
     OWNER/upload/ID              `uploads.StoredUpload`
     OWNER/file/ID/INDEX          the contents of its files
     OWNER/file/ID/key            the item key that encrypts them, from the first attempt on

@@ -78,7 +78,7 @@ class UploadStage(IntEnum):
     """How far an upload has come."""
 
     HELD = 0
-    """The student has not pressed Submit."""
+    """The student has not pressed Submit. Only release 0.1.0 stored this; see `selections`."""
     QUEUED = 1
     DELIVERED = 2
     """It is in the outbox of the gateway's node."""
@@ -135,7 +135,7 @@ class _Delivery:
 
 
 class UploadQueue:
-    """The student's unsent work. Only `prepare` needs a connection. Methods raise `ClientError`."""
+    """The student's unsent work. Methods need no connection, and raise `ClientError`."""
 
     def __init__(
         self,
@@ -154,29 +154,22 @@ class UploadQueue:
         self._wake = asyncio.Event()
         self._add_lock = asyncio.Lock()
 
-    async def add(
-        self, assignment: int, title: str, files: Sequence[ChosenFile], note: str = "", *, hold: bool = False
-    ) -> str:
-        """Store work durably, in place of the assignment's earlier unsent work, and return its ID.
-
-        Args:
-            hold: Do not send it, and replace only other held work.
-        """
-
+    async def add(self, assignment: int, title: str, files: Sequence[ChosenFile], note: str = "") -> str:
+        """Store work durably, in place of the assignment's earlier unsent work, and return its ID."""
         check_count(len(files), MAX_SUBMISSION_FILES)
         check_size(sum(len(file.data) for file in files), limits.MAX_SUBMISSION_BYTES)
         check_comment(note)
         names = tuple(portable_paths([file.name.replace("/", "_") for file in files]))
-        stage = UploadStage.HELD if hold else UploadStage.QUEUED
-        upload = StoredUpload(assignment, title, note, names, _new_client_session(), _now_ms(), stage)
+        upload = StoredUpload(
+            assignment, title, note, names, _new_client_session(), _now_ms(), UploadStage.QUEUED
+        )
         owner = await self._owner()
         upload_id = random_bytes(8).hex()
         changes: dict[str, bytes | None] = {f"{owner}upload/{upload_id}": encode(upload)}
         changes |= {f"{owner}file/{upload_id}/{index}": file.data for index, file in enumerate(files)}
-        replaced = {UploadStage.HELD} if hold else set(UploadStage) - {UploadStage.DELIVERED}
         async with self._add_lock:
             for old_id, old in (await self._load_all()).items():
-                if old.assignment == assignment and old.stage in replaced:
+                if old.assignment == assignment and old.stage is not UploadStage.DELIVERED:
                     self._cancel(old_id)
                     changes |= await self._deletions(old_id)
             await self._storage.write(changes)
@@ -190,14 +183,9 @@ class UploadQueue:
         files = []
         for index, name in enumerate((await self._require(upload_id)).names):
             if (data := await self._storage.read(f"{owner}file/{upload_id}/{index}")) is None:
-                raise _missing_error()
+                raise missing_work_error()
             files.append(ChosenFile(name, data))
         return files
-
-    async def prepare(self, upload_id: str) -> PreparedSubmission:
-        """Check an upload against its assignment, as `prepare_submission` does. The paths no longer exist."""
-        async with self._prepared(await self._session(), upload_id) as prepared:
-            return prepared
 
     async def retry(self, upload_id: str) -> None:
         """Send an upload now, even one that is held or has failed."""
@@ -428,11 +416,11 @@ class UploadQueue:
         try:
             return None if raw is None else decode(StoredUpload, raw, limit=len(raw))
         except WireError:
-            return StoredUpload(0, "", "", (), b"", 0, UploadStage.FAILED, str(_missing_error()))
+            return StoredUpload(0, "", "", (), b"", 0, UploadStage.FAILED, str(missing_work_error()))
 
     async def _require(self, upload_id: str) -> StoredUpload:
         if (upload := await self._load(upload_id)) is None:
-            raise _missing_error()
+            raise missing_work_error()
         return upload
 
     async def _update(self, upload_id: str, **fields: object) -> None:
@@ -480,7 +468,8 @@ def _now_ms() -> int:
     return int(time.time() * 1000)
 
 
-def _missing_error() -> InvalidFileError:
+def missing_work_error() -> InvalidFileError:
+    """Build the error for work that has gone from the device's storage."""
     return InvalidFileError(
         _("This work can no longer be read on this device."),
         hint=_("Check whether it was submitted. If not, choose the files again."),

@@ -31,7 +31,8 @@ function lifetime(node) {
 }
 
 function render(parent, content) {
-  const hadFocus = parent.contains(document.activeElement);
+  const focused = document.activeElement;
+  const hadFocus = parent.contains(focused);
   patch(parent, content ? [content] : [], (node) => {
     const attrs = attrsOf(node);
     if (attrs.file) showFile(node, attrs.file, lifetime(node));
@@ -47,6 +48,7 @@ function render(parent, content) {
     lifetimes.delete(node);
     parts.delete(node);
   }
+  if (hadFocus && focused.isConnected && document.activeElement !== focused) focused.focus(); // it was moved
   if (hadFocus && document.activeElement === document.body) {
     parent.tabIndex = -1;
     parent.focus({ preventScroll: true });

@@ -17,6 +17,7 @@ async function activate() {
   for (const name of await caches.keys()) {
     if (name.startsWith(PREFIX) && name !== CACHE) await caches.delete(name);
   }
+  await clients.claim(); // so that a first visit can go offline before it has loaded everything that it may need
 }
 
 async function respond(request) {

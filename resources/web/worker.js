@@ -5,6 +5,7 @@
 // Pyodide marks its snapshot options as private, so check this file when changing its version.
 
 import { gateway } from "./config.js";
+import * as photos from "./photos.js";
 import * as storage from "./storage.js";
 import sodium from "./vendor/libsodium-wrappers.mjs";
 import createModule from "./vendor/pyodide.asm.mjs";
@@ -85,7 +86,7 @@ async function restore(files, snapshot) {
 
 async function start() {
   const [{ version, files }] = await Promise.all([loadLibrary(), sodium.ready]);
-  Object.assign(globalThis, { gateway, sodium, storage });
+  Object.assign(globalThis, { gateway, photos, sodium, storage });
   const key = `snapshot-${version}`;
   try {
     const cached = await caches.match(key, { cacheName: SNAPSHOTS });

@@ -27,6 +27,7 @@ from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, Home, NativeSocket, connect_home, open_home
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
+from tests.web.photos import PillowEditor
 
 ESSAY = ChosenFile("essay.txt", b"Plants need light.")
 SCAN = ChosenFile("scan.bin", random.Random(1).randbytes(2_500_000))
@@ -66,7 +67,14 @@ class Phone:
 
     @contextlib.asynccontextmanager
     async def tab(self, link: str = "") -> AsyncIterator[App]:
-        app = App(self._open_socket, self.home.url, self.storage, self.home.folder, lambda *_event: None)
+        app = App(
+            self._open_socket,
+            self.home.url,
+            self.storage,
+            self.home.folder,
+            lambda *_event: None,
+            PillowEditor(),
+        )
         app.wake(link)
         running = asyncio.create_task(app.run())
         try:
@@ -213,12 +221,12 @@ def test_old_unsent_work_replaces_newer_work_only_on_request(classroom: Classroo
     with_phone(classroom, scenario)
 
 
-def test_nothing_is_sent_if_a_file_is_invalid_or_the_work_is_held(classroom: Classroom) -> None:
+def test_nothing_is_sent_if_a_file_is_invalid_or_only_chosen(classroom: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
         files = [ESSAY, ChosenFile("report.pdf", b"%PDF-1.7 cut short")]
         async with phone.tab() as app:
             await app.uploads.add(classroom.assignment, "Essay", files)
-            await app.uploads.add(classroom.assignment, "Essay", [SCAN], hold=True)
+            await app.selections.add(classroom.assignment, "Essay", "", SCAN)
             upload = await failure(app)
             assert "incomplete" in upload.error
             assert await app.uploads.files(upload.id) == files

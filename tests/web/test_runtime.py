@@ -28,7 +28,7 @@ async def submit(page: Page, assignment: int, name: str, text: str) -> None:
     script = """async ([assignment, name, text]) => {
         const { call } = await import("./runtime.js");
         await call("submission.add_files", { assignment, title: name, files: [new File([text], name)] });
-        await call("submission.submit_files", { assignment, title: name, note: "" });
+        await call("submission.submit_files", { assignment, note: "" });
     }"""
     await page.evaluate(script, [str(assignment), name, text])
 

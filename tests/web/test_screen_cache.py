@@ -175,13 +175,13 @@ def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
         await eventually(lambda: app.status.state in ("refused", "unpaired") and not copies(phone.storage))
         await app.store_screen("#/", h("p", "It was loading meanwhile."))
         assert not copies(phone.storage)
-        assert [upload.title for upload in await app.uploads.list()] == ["Essay"]
+        assert [each.title for each in (await app.selections.load_all()).values()] == ["Essay"]
         assert await app.load_autosave("answer/1") == "Draft"
 
     async def scenario(phone: Phone) -> None:
         async with phone.tab() as app:
             await shell.prefetch(app)
-            await app.uploads.add(classroom.assignment, "Essay", [ESSAY], hold=True)
+            await app.selections.add(classroom.assignment, "Essay", "", ESSAY)
             await app.save_autosave("answer/1", "Draft")
         assert "" in copies(phone.storage)
         if not is_open:

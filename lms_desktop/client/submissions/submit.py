@@ -246,6 +246,21 @@ async def prepare_submission(
     )
 
 
+async def compare_with_assignment(
+    session: Session, *, assignment: int, results: Sequence[CheckedFile | InvalidFileError]
+) -> PreparedSubmission:
+    """Like `prepare_submission`, for files that have been checked already. It reads none of them."""
+    row, previous = await asyncio.gather(
+        get_assignment(session, assignment), new_selection(session, assignment=assignment)
+    )
+    allowed = [_check_allowed(entry, row.content) for entry in results]
+    files = [entry for entry in allowed if isinstance(entry, CheckedFile)]
+    rejected = tuple(entry for entry in allowed if isinstance(entry, InvalidFileError))
+    if not files and rejected:
+        raise rejected[0]
+    return _with_files(files, dataclasses.replace(previous, rejected=rejected))
+
+
 async def refresh_selection(
     session: Session, *, assignment: int, prepared: PreparedSubmission
 ) -> PreparedSubmission:

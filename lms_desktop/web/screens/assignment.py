@@ -51,6 +51,7 @@ from lms_desktop.web.elements import (
 from lms_desktop.web.rich_text import render_content
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
+from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.wire import encode
 
 
@@ -181,15 +182,12 @@ def _form(details: api.AssignmentDetails) -> Element:
             _("Submit these files: {files}.").format(files=format_requirements(required)),
             format_hints(required),
         ]
-    form = part(
-        "submission.answer_form"
-        if content.submission_type is SubmissionType.TEXT
-        else "submission.file_form",
-        "uploads",
-        assignment=assignment,
-        title=content.title,
-        can_reuse=bool(details.versions) and not details.pending,
-    )
+    can_reuse = bool(details.versions) and not details.pending
+    arguments = {"assignment": assignment, "title": content.title, "can_reuse": can_reuse}
+    if content.submission_type is SubmissionType.TEXT:
+        form = part("submission.answer_form", "uploads", **arguments)
+    else:
+        form = part("submission.file_form", "uploads", pdf_name=required_pdf_name(required), **arguments)
     heading = _("Resubmit assignment") if current or details.pending else _("Your submission")
     return card(heading, bool(hints) and h("p.muted", " ".join(hints)), form, id="form")
 

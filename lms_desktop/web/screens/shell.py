@@ -107,17 +107,18 @@ async def navigation(app: App) -> Element:
 
 async def unsent(app: App) -> Element | None:
     """List the work that is only on this device. Needs no connection."""
-    entries = (
-        row(
-            upload.title,
-            upload.error
-            or (_("Not submitted yet") if upload.held else _("Keep this page open until it is sent.")),
-            link("assignment", upload.assignment),
-            "upload",
-            pill(_("Not submitted"), "danger"),
+
+    def entry(title: str, assignment: int, detail: str) -> Element:
+        return row(
+            title, detail, link("assignment", assignment), "upload", pill(_("Not submitted"), "danger")
         )
-        for upload in await app.uploads.list()
-    )
+
+    entries = []
+    for upload in await app.uploads.list():
+        state = _("Not submitted yet") if upload.held else _("Keep this page open until it is sent.")
+        entries.append(entry(upload.title, upload.assignment, upload.error or state))
+    for selection in (await app.selections.load_all()).values():
+        entries.append(entry(selection.title, selection.assignment, _("Not submitted yet")))
     return rows(_("Saved on this device"), entries)
 
 

@@ -1,19 +1,14 @@
 """The form for submitting text, files and photos. Everything in it is saved at once and works offline."""
 
 from collections.abc import Sequence
-from dataclasses import replace
-from itertools import count
-from pathlib import PurePosixPath
-from typing import Final
 
-from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
-from lms_desktop.client.submissions.receipts import load_arrival_receipt
-from lms_desktop.client.submissions.selection_messages import validation_messages
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import PreparedSubmission, open_own_submission
+from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.submissions.typed_answers import ANSWER_FILE_NAME, check_answer, load_typed_answer
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Effect,
@@ -27,32 +22,30 @@ from lms_desktop.web.elements import (
     icon,
     part,
     pill,
-    rows,
     text_field,
 )
-from lms_desktop.web.screens.files import IMAGE_TYPE, file_icon
+from lms_desktop.web.screens.selection import leftover_card, list_selection
+from lms_desktop.web.selections import StoredSelection
 from lms_desktop.web.uploads import ChosenFile, UploadStatus
-
-MAX_THUMBNAILS: Final = 12
 
 
 async def _uploads(app: App, assignment: str) -> list[UploadStatus]:
     return [upload for upload in await app.uploads.list() if upload.assignment == int(assignment)]
 
 
-async def _selection(app: App, assignment: str) -> list[ChosenFile]:
-    held = [upload for upload in await _uploads(app, assignment) if upload.held]
-    return await app.uploads.files(held[0].id) if held else []
+async def _selection(app: App, assignment: str) -> StoredSelection | None:
+    return (await app.selections.load_all()).get(int(assignment))
 
 
-async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -> Element:
-    uploads = await _uploads(app, assignment)
-    key = {"assignment": assignment, "title": title}
-    if sent := [upload for upload in uploads if not upload.held]:
+async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool, pdf_name: str) -> Element:
+    key = {"assignment": assignment, "title": title, "pdf_name": pdf_name}
+    selection = await _selection(app, assignment)
+    if sent := await _uploads(app, assignment):
         return _status(sent[0], call("submission.edit_files", upload=sent[0].id, note=sent[0].note, **key))
 
     def picker(text: str, symbol: str, **attrs: object) -> Element:
-        field = h("input.unseen", type="file", action=call("submission.add_files", **key), **attrs)
+        action = call("submission.add_files", is_from_camera="capture" in attrs, **key)
+        field = h("input.unseen", type="file", action=action, **attrs)
         return h("label.button", field, icon(symbol), text)
 
     pickers = h(
@@ -66,7 +59,7 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
     )
     text = await app.load_autosave(f"answer/{assignment}")  # if the assignment used to ask for text
     typed = text and disclosure(_("Unsubmitted text"), h("p.verbatim", text))
-    if not uploads:
+    if selection is None:
         return h("form.stack", typed, pickers, reuse)
     autosave = f"note/{assignment}"
     return h(
@@ -74,8 +67,8 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
         typed,
         pickers,
         reuse,
-        part("submission.chosen", upload=uploads[0].id, **key),
-        part("submission.warnings", upload=uploads[0].id, assignment=assignment),
+        await list_selection(app, selection),
+        part("selection.warnings", "uploads", assignment=assignment),
         text_field(
             _("Comment for your instructor (optional)"),
             "note",
@@ -92,78 +85,21 @@ async def file_form(app: App, *, assignment: str, title: str, can_reuse: bool) -
             ),
             h("button.button.primary", icon("send"), _("Submit")),
         ),
-        action=call("submission.submit_files", **key),
+        action=call("submission.submit_files", assignment=assignment),
     )
 
 
-async def chosen(app: App, *, upload: str, assignment: str, title: str) -> Element | None:
-    entries = []
-    for index, file in enumerate(await app.uploads.files(upload)):
-        photo = None  # covers the icon, if the browser can decode it
-        if file_type(file.name) is FileType.IMAGE and index < MAX_THUMBNAILS:
-            photo = h("img", file={"data": file.data, "type": IMAGE_TYPE}, alt="")
-        picture = h("span.avatar.thumbnail", icon(file_icon(file.name)), photo)
-        remove = h(
-            "button.icon-button",
-            icon("close"),
-            type="button",
-            aria_label=_("Remove {name}").format(name=file.name),
-            action=call("submission.remove_file", assignment=assignment, title=title, name=file.name),
-        )
-        entries.append(h("li.row", picture, h("span.body", file.name), remove))
-    return rows("", entries)
-
-
-async def _prepare(app: App, upload: str, assignment: str) -> PreparedSubmission:
-    """Compare an upload with the last version, which at night is not in the ledger yet."""
-    session = await app.session()
-    prepared = await app.uploads.prepare(upload)
-    pending = (await load_assignment_details(session, assignment=int(assignment))).pending
-    if pending and (arrival := await load_arrival_receipt(session, item=pending[0])):
-        return replace(prepared, previous=None, previous_files=arrival.files)
-    return prepared
-
-
-async def warnings(app: App, *, upload: str, assignment: str) -> Element | None:
-    """Run the app's checks on the chosen files. Without a connection, they run when the work is sent."""
-    try:
-        messages = validation_messages(await _prepare(app, upload, assignment))
-    except (InvalidFileError, InvalidInputError) as error:
-        messages = iter([("", "danger", str(error))])
-    except ClientError:
-        return None
-    lines = (h("p.muted", text) if tone == "muted" else banner(text, tone) for _icon, tone, text in messages)
-    return h("div.group", lines, data_announce=True)
-
-
-async def add_files(app: App, *, assignment: str, title: str, files: Sequence[ChosenFile]) -> Effect:
-    return await _select(app, assignment, title, [*await _selection(app, assignment), *files])
-
-
-async def _select(app: App, assignment: str, title: str, files: Sequence[ChosenFile]) -> Effect:
-    """Store the selection. A file replaces its namesake, but a photo never does: cameras reuse names.
-
-    Submitted files are sorted by name, so the selection is too, and such photos are numbered in order.
-    """
-    selection: dict[str, ChosenFile] = {}
+async def add_files(
+    app: App,
+    *,
+    assignment: str,
+    title: str,
+    files: Sequence[ChosenFile],
+    pdf_name: str = "",
+    is_from_camera: bool = False,
+) -> Effect:
     for file in files:
-        name = file.name
-        path = PurePosixPath(file.name)
-        if file_type(name) is FileType.IMAGE and selection.get(name, file) != file:
-            names = (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
-            name = next(other for other in names if other not in selection)
-        selection[name] = ChosenFile(name, file.data)
-    await app.uploads.add(int(assignment), title, [selection[name] for name in sorted(selection)], hold=True)
-    return Effect()
-
-
-async def remove_file(app: App, *, assignment: str, title: str, name: str) -> Effect:
-    if files := [file for file in await _selection(app, assignment) if file.name != name]:
-        await app.uploads.add(int(assignment), title, files, hold=True)
-    else:
-        for upload in await _uploads(app, assignment):
-            if upload.held:
-                await app.uploads.discard(upload.id)
+        await app.selections.add(int(assignment), title, pdf_name, file, is_from_camera=is_from_camera)
     return Effect()
 
 
@@ -180,20 +116,36 @@ async def _last_files(app: App, assignment: str) -> list[ChosenFile]:
     return [ChosenFile(file.name, await stored.read(file)) for file in stored.files]
 
 
-async def reuse_files(app: App, *, assignment: str, title: str) -> Effect:
-    files = [*await _last_files(app, assignment), *await _selection(app, assignment)]
-    return await _select(app, assignment, title, files)
-
-
-async def submit_files(app: App, *, assignment: str, title: str, note: str) -> Effect:
-    await app.uploads.add(int(assignment), title, await _selection(app, assignment), note)
-    await app.save_autosave(f"note/{assignment}", "")
+async def reuse_files(app: App, *, assignment: str, title: str, pdf_name: str) -> Effect:
+    """Add the last version's files before the chosen ones. Only an image is added beside its namesake."""
+    selection = await _selection(app, assignment)
+    chosen = {file.name for file in selection.files} if selection else set()
+    files = [
+        file
+        for file in await _last_files(app, assignment)
+        if file.name not in chosen or file_type(file.name) is FileType.IMAGE
+    ]
+    await add_files(app, assignment=assignment, title=title, files=files, pdf_name=pdf_name)
+    for image in selection.images if selection else ():
+        await app.selections.move(int(assignment), image.id, MAX_SUBMISSION_FILES)
     return Effect()
 
 
-async def edit_files(app: App, *, assignment: str, title: str, upload: str, note: str) -> Effect:
+async def submit_files(app: App, *, assignment: str, note: str | None = None) -> Effect:
+    """Queue the chosen files. `note` defaults to the saved comment."""
+    autosave = f"note/{assignment}"
+    await app.selections.submit(int(assignment), await app.load_autosave(autosave) if note is None else note)
+    await app.save_autosave(autosave, "")
+    return Effect()
+
+
+async def edit_files(
+    app: App, *, assignment: str, title: str, pdf_name: str, upload: str, note: str
+) -> Effect:
     """Stop sending, and put the files back in the form."""
-    await add_files(app, assignment=assignment, title=title, files=await app.uploads.files(upload))
+    if not await app.selections.reopen(int(assignment), upload):
+        files = await app.uploads.files(upload)
+        await add_files(app, assignment=assignment, title=title, files=files, pdf_name=pdf_name)
     await app.save_autosave(f"note/{assignment}", note)
     return await discard(app, upload=upload)
 
@@ -205,8 +157,10 @@ async def answer_form(app: App, *, assignment: str, title: str, can_reuse: bool)
     can_reuse = can_reuse or bool(await app.uploads.last_delivered(int(assignment)))
     autosave = f"answer/{assignment}"
     reuse = call("submission.reuse_answer", assignment=assignment)
+    selection = await _selection(app, assignment)  # if the assignment used to ask for files
     return h(
         "form.stack",
+        leftover_card(selection) if selection else None,
         text_field(_("Your answer"), "text", autosave, await app.load_autosave(autosave), rows=10),
         can_reuse and button(_("Insert your last answer"), reuse, kind="quiet"),
         h("p.muted", _("Your text is saved on this device. It is not submitted until you press Submit.")),
@@ -255,7 +209,9 @@ async def leftovers(app: App, *, assignment: str) -> Element:
     """Show unsent work for an assignment that is closed or cannot be loaded."""
     text = await app.load_autosave(f"answer/{assignment}")
     uploads = [card(upload.title, _status(upload, None)) for upload in await _uploads(app, assignment)]
-    return h("div.stack", uploads, text and card(_("Not submitted"), h("p.verbatim", text)))
+    selection = await _selection(app, assignment)
+    files = leftover_card(selection) if selection else None
+    return h("div.stack", uploads, files, text and card(_("Not submitted"), h("p.verbatim", text)))
 
 
 def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:

@@ -1,0 +1,228 @@
+"""The list of chosen files, where photos are ordered and rotated, and how they are sent is chosen."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Final
+
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.formatting import format_size
+from lms_desktop.client.submissions.receipts import load_arrival_receipt
+from lms_desktop.client.submissions.selection_messages import validation_messages
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.submissions.submit import PreparedSubmission, compare_with_assignment
+from lms_desktop.file_types import FileType, file_type
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.assignments import RequiredFile
+from lms_desktop.web.app import App
+from lms_desktop.web.elements import (
+    Content,
+    Effect,
+    Element,
+    banner,
+    button,
+    call,
+    card,
+    disclosure,
+    h,
+    icon,
+    joined,
+    pill,
+    rows,
+)
+from lms_desktop.web.screens.files import IMAGE_TYPE, file_icon
+from lms_desktop.web.selections import DEFAULT_PDF_NAME, PhotoFormat, SelectedFile, StoredSelection
+from lms_desktop.web.uploads import missing_work_error
+
+_FORMATS: Final = {
+    PhotoFormat.PDF: (N_("One PDF"), N_("Each image is one page, reduced and without its location.")),
+    PhotoFormat.REDUCED: (
+        N_("Smaller files"),
+        N_("Large photos are reduced and lose their location. Other images change only if you rotate them."),
+    ),
+    PhotoFormat.ORIGINAL: (
+        N_("Originals"),
+        N_("Images are sent unchanged, with any location that the camera recorded."),
+    ),
+}
+
+
+def required_pdf_name(required: Sequence[RequiredFile]) -> str:
+    """Return a file name that suits an assignment that asks only for PDF, or "" for any other assignment."""
+    patterns = [pattern for requirement in required for pattern in requirement.names]
+    if not patterns or any(file_type(pattern) is not FileType.PDF for pattern in patterns):
+        return ""
+    name = patterns[0].rpartition("/")[2]
+    return name.replace("*", DEFAULT_PDF_NAME.removesuffix(".pdf")).replace("?", "1")
+
+
+async def list_selection(app: App, selection: StoredSelection) -> Content:
+    """List the images with their controls, and then the other files."""
+    if not selection.files:
+        return banner(str(missing_work_error()), "danger")
+    sent_as = {source.id: file.format for file in selection.outgoing() for source in file.sources}
+    images = [
+        await _image_row(app, selection, position, sent_as[image.id])
+        for position, image in enumerate(selection.images)
+    ]
+    others = [_file_row(selection, file) for file in selection.other_files]
+    return rows("", [*images, *others]), bool(images) and _format_choice(selection)
+
+
+async def _image_row(app: App, selection: StoredSelection, position: int, sent_as: PhotoFormat) -> Element:
+    images = selection.images
+    image = images[position]
+    is_original = sent_as is PhotoFormat.ORIGINAL
+    turns = 0 if is_original else image.turns
+    data = await app.selections.thumbnail(selection.assignment, image.id)
+    photo = h("img", file={"data": data, "type": IMAGE_TYPE}, alt="", data_turns=turns) if data else None
+    size = format_size((image.reduced if image.reduced and not is_original else image.original.file).size)
+    detail = joined(
+        _("Unchanged, {size}").format(size=size) if is_original else size,
+        _("Rotated {degrees}°").format(degrees=90 * turns) if turns else "",
+    )
+    heading = _("Page {number}: {name}").format(number=position + 1, name=image.name)
+    label = h("span.label", h("strong", heading), h("span.muted", detail), data_announce=True)
+
+    def move_button(text: str, symbol: str, target: int) -> Element:
+        control = _control(selection, image, text, symbol, "move", position=max(target, 0))
+        if not 0 <= target < len(images):
+            control.attrs["data-at-end"] = True  # a disabled button would lose the focus
+        return control
+
+    controls = (
+        len(images) > 1 and move_button(_("Move {name} up"), "chevron-up", position - 1),
+        len(images) > 1 and move_button(_("Move {name} down"), "chevron-down", position + 1),
+        selection.format is not PhotoFormat.ORIGINAL
+        and _control(selection, image, _("Rotate {name}"), "turn", "rotate"),
+        _control(selection, image, _("Remove {name}"), "close", "remove"),
+    )
+    body = h("span.body", label, h("span.controls", controls))
+    return h("li.row.photo", h("span.thumbnail", photo), body, id=f"file{image.id}")
+
+
+def _file_row(selection: StoredSelection, file: SelectedFile) -> Element:
+    note = file_type(file.name) is FileType.IMAGE and _(
+        "This browser cannot open this image. It is sent as it is, in a file of its own."
+    )
+    return h(
+        "li.row",
+        h("span.avatar", icon(file_icon(file.name))),
+        h("span.label", h("span", file.name), note and h("span.muted", note), data_announce=bool(note)),
+        _control(selection, file, _("Remove {name}"), "close", "remove"),
+        id=f"file{file.id}",
+    )
+
+
+def _control(
+    selection: StoredSelection, file: SelectedFile, text: str, symbol: str, action: str, **args: object
+) -> Element:
+    return h(
+        "button.icon-button",
+        icon(symbol),
+        type="button",
+        aria_label=text.format(name=file.name),
+        action=call(f"selection.{action}", assignment=selection.assignment, file=file.id, **args),
+    )
+
+
+def _format_choice(selection: StoredSelection) -> Element:
+    choices = (
+        h(
+            "button.button",
+            _(label),
+            type="button",
+            aria_pressed="true" if choice is selection.format else "false",
+            action=call("selection.set_format", assignment=selection.assignment, name=choice.name),
+        )
+        for choice, (label, _note) in _FORMATS.items()
+    )
+    return h(
+        "fieldset.group",
+        h("legend", _("Send images as")),
+        h("div.choices", choices),
+        h("p.muted", _(_FORMATS[selection.format][1]), data_announce=True),
+    )
+
+
+async def move(app: App, *, assignment: str, file: str, position: str) -> Effect:
+    await app.selections.move(int(assignment), file, int(position))
+    return Effect()
+
+
+async def rotate(app: App, *, assignment: str, file: str) -> Effect:
+    await app.selections.rotate(int(assignment), file)
+    return Effect()
+
+
+async def remove(app: App, *, assignment: str, file: str) -> Effect:
+    await app.selections.remove(int(assignment), file)
+    return Effect()
+
+
+async def set_format(app: App, *, assignment: str, name: str) -> Effect:
+    await app.selections.set_format(int(assignment), PhotoFormat[name])
+    return Effect()
+
+
+async def warnings(app: App, *, assignment: str) -> Element | None:
+    """Run the app's checks on the chosen files. Without a connection, they run when the work is sent."""
+    selection = (await app.selections.load_all()).get(int(assignment))
+    if selection is None:
+        return None
+    try:
+        messages = validation_messages(await _compare(app, selection))
+    except (InvalidFileError, InvalidInputError) as error:
+        messages = iter([("", "danger", str(error))])
+    except ClientError:
+        return None
+    lines = (h("p.muted", text) if tone == "muted" else banner(text, tone) for _icon, tone, text in messages)
+    return h("div.group", lines, data_announce=True)
+
+
+async def _compare(app: App, selection: StoredSelection) -> PreparedSubmission:
+    """Compare a selection with the last version, which at night is not in the ledger yet."""
+    session = await app.session()
+    results = [
+        InvalidFileError(file.sources[0].problem)
+        if file.format is PhotoFormat.ORIGINAL and file.sources[0].problem
+        else file.checked
+        for file in selection.outgoing()
+    ]
+    prepared, details = await asyncio.gather(
+        compare_with_assignment(session, assignment=selection.assignment, results=results),
+        load_assignment_details(session, assignment=selection.assignment),
+    )
+    if details.pending and (arrival := await load_arrival_receipt(session, item=details.pending[0])):
+        return replace(prepared, previous=None, previous_files=arrival.files)
+    return prepared
+
+
+def leftover_card(selection: StoredSelection) -> Element:
+    """Keep chosen files within reach when their assignment has no form for them."""
+    assignment = selection.assignment
+    downloads = (
+        button(
+            file.name, call("selection.save", assignment=assignment, file=file.id, name=file.name), "download"
+        )
+        for file in selection.files
+    )
+    delete = button(
+        _("Delete from this device"), call("selection.discard", assignment=assignment), kind="danger"
+    )
+    submit = call("submission.submit_files", assignment=assignment)
+    return card(
+        selection.title,
+        h("p", pill(_("Not submitted"), "danger"), " ", _("Your work is saved on this device.")),
+        h("div.actions", button(_("Submit"), submit, kind="primary")),
+        disclosure(_("Files"), downloads, delete),
+    )
+
+
+async def save(app: App, *, assignment: str, file: str, name: str) -> Effect:
+    return Effect(download=(name, await app.selections.original(int(assignment), file)))
+
+
+async def discard(app: App, *, assignment: str) -> Effect:
+    await app.selections.discard(int(assignment))
+    return Effect()

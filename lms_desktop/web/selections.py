@@ -1,0 +1,370 @@
+"""The files that a student has chosen for an assignment, before they press Submit.
+
+Each file is read, checked and reduced once, when it is added. Later changes rewrite only the selection's
+record. The original is kept, and the files to send are derived on Submit.
+"""
+
+import asyncio
+import hashlib
+import tempfile
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from enum import IntEnum
+from itertools import count
+from pathlib import Path, PurePosixPath
+from typing import Annotated, Final, NamedTuple
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.client.errors import InvalidFileError, SignInError
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.preflight import (
+    CandidateFile,
+    CheckedFile,
+    check_count,
+    check_size,
+    inspect_candidates,
+)
+from lms_desktop.file_types import FileType, file_type
+from lms_desktop.i18n import _
+from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
+from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
+from lms_desktop.web.photos import JPEG, PhotoEditor, reduced_name, reduced_type
+from lms_desktop.web.storage import DeviceStorage
+from lms_desktop.web.uploads import ChosenFile, UploadQueue, missing_work_error
+from lms_desktop.wire import Count, Record, WireError, decode, encode
+
+DEFAULT_PDF_NAME: Final = "photos.pdf"
+_EXIF_HEADER: Final = b"Exif\0\0"
+
+
+class PhotoFormat(IntEnum):
+    """How the images of a selection are sent."""
+
+    REDUCED = 0
+    """As separate files. Only photos and rotated images are changed."""
+    PDF = 1
+    ORIGINAL = 2
+
+
+class SelectedFile(Record):
+    """One chosen file, without its content.
+
+    Attributes:
+        problem: Why it cannot be submitted, or "".
+        reduced: Its reduced copy, if it is an image that the browser can decode.
+        is_photo: It is a large JPEG or HEIC, or was taken with the page's camera button and has Exif data.
+        turns: Quarter turns clockwise.
+    """
+
+    id: str
+    original: CheckedFile
+    problem: str = ""
+    reduced: FileEntry | None = None
+    is_photo: bool = False
+    turns: Count = 0
+
+    @property
+    def name(self) -> str:
+        return self.original.file.name
+
+
+class OutgoingFile(NamedTuple):
+    """A file that Submit would send. The size of a PDF or of a rotated image is an estimate."""
+
+    checked: CheckedFile
+    format: PhotoFormat
+    sources: Sequence[SelectedFile]
+
+
+class StoredSelection(Record):
+    """An assignment's chosen files.
+
+    Attributes:
+        pdf_name: The name that the assignment wants if it accepts only PDF, or "".
+        upload: Set on Submit. The selection stays until that upload has left, so that it can be edited again.
+    """
+
+    SINCE = 2
+
+    assignment: Count
+    title: str
+    pdf_name: str
+    format: PhotoFormat
+    files: Annotated[tuple[SelectedFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)] = ()
+    upload: str = ""
+
+    @property
+    def images(self) -> list[SelectedFile]:
+        """The files that can be pages, in the student's order."""
+        return [file for file in self.files if file.reduced]
+
+    @property
+    def other_files(self) -> list[SelectedFile]:
+        """The files that are always sent as they are, by name."""
+        return sorted((file for file in self.files if not file.reduced), key=lambda file: file.name)
+
+    def outgoing(self) -> list[OutgoingFile]:
+        """Describe the files to send. Submissions are sorted by name, so images are numbered if necessary."""
+        if self.format is PhotoFormat.PDF and self.images:
+            images = [_as_pdf(self.images, self.pdf_name or DEFAULT_PDF_NAME)]
+        else:
+            images = [_as_file(image, self.format) for image in self.images]
+        names = [image.checked.file.name for image in images]
+        if names != sorted(names):
+            digits = max(2, len(str(len(names))))
+            names = [f"{number:0{digits}}_{name}" for number, name in enumerate(names, 1)]
+        others = [_as_file(file, PhotoFormat.ORIGINAL) for file in self.other_files]
+        names = portable_paths([*(file.name for file in self.other_files), *names])
+        return [
+            file._replace(checked=_renamed(file.checked, name))
+            for file, name in zip([*others, *images], names, strict=True)
+        ]
+
+
+class SelectionStore:
+    """The student's selections, one for each assignment. Works offline. Methods raise `ClientError`."""
+
+    def __init__(
+        self,
+        storage: DeviceStorage,
+        folder: Path,
+        owner: Callable[[], Awaitable[str]],
+        uploads: UploadQueue,
+        photos: PhotoEditor,
+        on_change: Callable[[], None],
+    ) -> None:
+        self._storage = storage
+        self._folder = folder
+        self._owner = owner
+        self._uploads = uploads
+        self._photos = photos
+        self._on_change = on_change
+        self._lock = asyncio.Lock()
+
+    async def load_all(self) -> dict[int, StoredSelection]:
+        """Return the unsubmitted selections by assignment, and delete those whose upload has left."""
+        try:
+            prefix = f"{await self._owner()}selection/"
+        except SignInError:  # this browser has never been paired
+            return {}
+        selections = {}
+        for key in await self._storage.names(prefix):
+            assignment = int(key.removeprefix(prefix))
+            if (selection := await self._load(assignment)) and not selection.upload:
+                selections[assignment] = selection
+            elif selection:
+                await self._delete_if_sent(assignment)
+        return selections
+
+    async def add(
+        self, assignment: int, title: str, pdf_name: str, file: ChosenFile, *, is_from_camera: bool = False
+    ) -> None:
+        """Add a file. It replaces its namesake, but an image never does, because cameras reuse names."""
+        async with self._lock:
+            old = await self._load(assignment)
+            default = PhotoFormat.PDF if pdf_name else PhotoFormat.REDUCED
+            selection = old if old and not old.upload else StoredSelection(assignment, title, "", default)
+            name = _choose_name(file, selection.files)
+            if name is None:
+                return
+            added, contents = await self._prepare(ChosenFile(name, file.data), is_from_camera)
+            files = (*(other for other in selection.files if other.name != name), added)
+            check_count(len(files), MAX_SUBMISSION_FILES)
+            selection = replace(selection, title=title, pdf_name=pdf_name, files=files)
+            check_size(sum(each.checked.file.size for each in selection.outgoing()), MAX_SUBMISSION_BYTES)
+            await self._save(selection, contents)
+
+    async def remove(self, assignment: int, file_id: str) -> None:
+        async with self._lock:
+            selection = await self._require(assignment)
+            await self._save(replace(selection, files=tuple(f for f in selection.files if f.id != file_id)))
+
+    async def rotate(self, assignment: int, file_id: str) -> None:
+        """Turn an image clockwise by a quarter."""
+        async with self._lock:
+            selection = await self._require(assignment)
+            files = (replace(f, turns=(f.turns + 1) % 4) if f.id == file_id else f for f in selection.files)
+            await self._save(replace(selection, files=tuple(files)))
+
+    async def move(self, assignment: int, file_id: str, position: int) -> None:
+        """Move an image to a 0-based position among the images."""
+        async with self._lock:
+            selection = await self._require(assignment)
+            images = [image for image in selection.images if image.id != file_id]
+            images[position:position] = [image for image in selection.images if image.id == file_id]
+            await self._save(replace(selection, files=(*images, *selection.other_files)))
+
+    async def set_format(self, assignment: int, photo_format: PhotoFormat) -> None:
+        async with self._lock:
+            await self._save(replace(await self._require(assignment), format=photo_format))
+
+    async def discard(self, assignment: int) -> None:
+        async with self._lock:
+            await self._save(replace(await self._require(assignment), files=()))
+
+    async def submit(self, assignment: int, note: str) -> None:
+        """Queue the selection for sending."""
+        async with self._lock:
+            selection = await self._require(assignment)
+            if selection.upload:  # by another tab
+                return
+            files = [await self._build(assignment, file) for file in selection.outgoing()]
+            files.sort(key=lambda file: file.name)
+            upload = await self._uploads.add(assignment, selection.title, files, note)
+            await self._save(replace(selection, upload=upload))
+
+    async def reopen(self, assignment: int, upload: str) -> bool:
+        """Make the selection that was submitted as `upload` editable, and return whether there is one."""
+        async with self._lock:
+            selection = await self._load(assignment)
+            if selection is None or selection.upload != upload:
+                return False
+            await self._save(replace(selection, upload=""))
+            return True
+
+    async def original(self, assignment: int, file_id: str) -> bytes:
+        return await self._read(assignment, file_id, "original")
+
+    async def thumbnail(self, assignment: int, file_id: str) -> bytes | None:
+        """Return an image's thumbnail, not rotated, or None if it has just been removed."""
+        return await self._storage.read(f"{await self._contents_prefix(assignment)}{file_id}/thumbnail")
+
+    async def _prepare(self, file: ChosenFile, is_from_camera: bool) -> tuple[SelectedFile, dict[str, bytes]]:
+        """Check and reduce a file. Returns its record, and the contents to store with it."""
+        selected = await asyncio.to_thread(_check, file, self._folder)
+        contents = {f"{selected.id}/original": file.data}
+        if file_type(file.name) is not FileType.IMAGE:
+            return selected, contents
+        media_type = reduced_type(file.name)
+        image = await self._photos.reduce(file.data, media_type, 0)
+        if image is None:
+            return selected, contents
+        contents[f"{selected.id}/reduced"] = image.data
+        contents[f"{selected.id}/thumbnail"] = image.thumbnail
+        is_photo = media_type == JPEG and (image.is_smaller or (is_from_camera and _EXIF_HEADER in file.data))
+        reduced = _describe(reduced_name(file.name), image.data)
+        return replace(selected, reduced=reduced, is_photo=is_photo), contents
+
+    async def _build(self, assignment: int, file: OutgoingFile) -> ChosenFile:
+        name = file.checked.file.name
+        if file.format is PhotoFormat.ORIGINAL:
+            return ChosenFile(name, await self.original(assignment, file.sources[0].id))
+        if file.format is PhotoFormat.REDUCED:
+            return ChosenFile(name, await self._rotated(assignment, file.sources[0]))
+        pages = [(await self._rotated(assignment, each), reduced_type(each.name)) for each in file.sources]
+        if (pdf := await self._photos.combine(pages)) is None:
+            raise InvalidFileError(
+                _("The PDF could not be made."),
+                hint=_("Reload the page while you are online, or send the photos as separate files."),
+            )
+        return ChosenFile(name, pdf)
+
+    async def _rotated(self, assignment: int, file: SelectedFile) -> bytes:
+        """Return an image's reduced copy. It is rotated from the original, so it is compressed only once."""
+        if not file.turns:
+            return await self._read(assignment, file.id, "reduced")
+        original = await self.original(assignment, file.id)
+        if (image := await self._photos.reduce(original, reduced_type(file.name), file.turns)) is None:
+            raise InvalidFileError(
+                _("This photo could not be rotated."),
+                location=file.name,
+                hint=_("Close other tabs and try again."),
+            )
+        return image.data
+
+    async def _delete_if_sent(self, assignment: int) -> None:
+        async with self._lock:
+            selection = await self._load(assignment)
+            unsent = {upload.id for upload in await self._uploads.list()}
+            if selection and selection.upload and selection.upload not in unsent:
+                await self._save(replace(selection, files=()))
+
+    async def _contents_prefix(self, assignment: int) -> str:
+        return f"{await self._owner()}selected/{assignment}/"
+
+    async def _read(self, assignment: int, file_id: str, kind: str) -> bytes:
+        data = await self._storage.read(f"{await self._contents_prefix(assignment)}{file_id}/{kind}")
+        if data is None:
+            raise missing_work_error()
+        return data
+
+    async def _load(self, assignment: int) -> StoredSelection | None:
+        """Return a selection. One that cannot be decoded has no files, which the form reports."""
+        raw = await self._storage.read(f"{await self._owner()}selection/{assignment}")
+        try:
+            return None if raw is None else decode(StoredSelection, raw, limit=len(raw))
+        except WireError:
+            return StoredSelection(assignment, "", "", PhotoFormat.REDUCED)
+
+    async def _require(self, assignment: int) -> StoredSelection:
+        if (selection := await self._load(assignment)) is None:
+            raise missing_work_error()
+        return selection
+
+    async def _save(self, selection: StoredSelection, contents: dict[str, bytes] | None = None) -> None:
+        """Write a selection and new contents atomically, and delete the contents that it no longer lists."""
+        prefix = await self._contents_prefix(selection.assignment)
+        listed = tuple(f"{prefix}{file.id}/" for file in selection.files)
+        changes: dict[str, bytes | None] = {
+            key: None for key in await self._storage.names(prefix) if not key.startswith(listed)
+        }
+        changes |= {prefix + key: data for key, data in (contents or {}).items()}
+        key = f"{await self._owner()}selection/{selection.assignment}"
+        changes[key] = encode(selection) if selection.files else None
+        await self._storage.write(changes)
+        self._on_change()
+
+
+def _choose_name(file: ChosenFile, selected: Iterable[SelectedFile]) -> str | None:
+    """Return the name under which to add a file, or None if it is already selected."""
+    (name,) = portable_paths([file.name.replace("/", "_")])
+    hashes = {other.name: other.original.file.sha256 for other in selected}
+    if hashes.get(name) == hashlib.sha256(file.data).digest():
+        return None
+    if name not in hashes or file_type(name) is not FileType.IMAGE:
+        return name
+    path = PurePosixPath(name)
+    numbered = (f"{path.stem}_{number:02}{path.suffix}" for number in count(2))
+    return next(other for other in numbered if other not in hashes)
+
+
+def _check(file: ChosenFile, folder: Path) -> SelectedFile:
+    """Run the app's checks of a single file. Blocking."""
+    unchecked = SelectedFile(random_bytes(8).hex(), CheckedFile(b"", _describe(file.name, file.data)))
+    if not file.data:  # allowed beside other files
+        return unchecked
+    with tempfile.TemporaryDirectory(dir=folder) as temporary:
+        path = Path(temporary, "file")
+        path.write_bytes(file.data)
+        (result,) = inspect_candidates([CandidateFile(file.name, path)])
+    if isinstance(result, InvalidFileError):
+        return replace(unchecked, problem=str(result))
+    return replace(unchecked, original=replace(result, raw_path=b""))
+
+
+def _describe(name: str, data: bytes) -> FileEntry:
+    return FileEntry(name, len(data), hashlib.sha256(data).digest())
+
+
+def _renamed(checked: CheckedFile, name: str) -> CheckedFile:
+    return replace(checked, raw_path=name.encode(), file=replace(checked.file, name=name))
+
+
+def _as_file(file: SelectedFile, photo_format: PhotoFormat) -> OutgoingFile:
+    if file.reduced is None or photo_format is PhotoFormat.ORIGINAL or not (file.is_photo or file.turns):
+        return OutgoingFile(file.original, PhotoFormat.ORIGINAL, [file])
+    entry = replace(file.reduced, sha256=_fingerprint([file])) if file.turns else file.reduced
+    return OutgoingFile(CheckedFile(b"", entry), PhotoFormat.REDUCED, [file])
+
+
+def _as_pdf(images: Sequence[SelectedFile], name: str) -> OutgoingFile:
+    size = sum(image.reduced.size for image in images if image.reduced)
+    checked = CheckedFile(b"", FileEntry(name, size, _fingerprint(images)), pages=len(images))
+    return OutgoingFile(checked, PhotoFormat.PDF, images)
+
+
+def _fingerprint(images: Sequence[SelectedFile]) -> bytes:
+    """Stand in for the hash of a file that is not built yet."""
+    return hashlib.sha256(b"".join(map(encode, images))).digest()
