@@ -25,7 +25,8 @@ from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import Classroom, create_classroom, read_single_file, sign_in
 from tests.node.launcher import node_command
-from tests.support.network import Link, Network, TwoRoomNetwork
+from tests.support.network import DOWN, Link, Network, TwoRoomNetwork
+from tests.support.polling import eventually
 
 POLL_S = 0.2
 
@@ -78,6 +79,7 @@ class TwoRoomSchool(DemoSchool):
     """
 
     lab: Classroom
+    nodes: tuple[Computer, ...]
 
     def __init__(
         self,
@@ -159,9 +161,29 @@ class TwoRoomSchool(DemoSchool):
         await asyncio.gather(*(computer.catch_up() for computer in running))
         return sent.record_id
 
+    @property
+    def running_storage_nodes(self) -> list[Computer]:
+        return [node for node in self.nodes if node.is_alive]
+
+    async def leader(self) -> Computer:
+        """Wait until a running storage node is the leader, and return it."""
+
+        async def find() -> Computer | None:
+            for node in self.running_storage_nodes:
+                if (await node.status()).role == "leader":
+                    return node
+            return None
+
+        return await eventually(find, "a leader")
+
     async def term(self) -> int:
         """Return the highest Raft term of the running storage nodes."""
-        return max([(await node.status()).term for node in self.nodes if node.is_alive])
+        return max([(await node.status()).term for node in self.running_storage_nodes])
+
+    def cut_power(self, computer: Computer) -> None:
+        """Kill a node and drop its link, so that its connections fall silent instead of being closed."""
+        self.network.shape(computer.cable, DOWN)
+        computer.kill()
 
     def close(self) -> None:
         close_nodes(self.computers.values())

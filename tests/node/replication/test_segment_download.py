@@ -1,12 +1,11 @@
 """Segment downloads are verified, tolerate bad peers and resume after an interruption."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
-from functools import wraps
 from pathlib import Path
 from random import Random
-from typing import Any, ParamSpec
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
@@ -37,20 +36,8 @@ from tests.node.storage.helpers import (
     run_steps,
     storage_with,
 )
+from tests.support.async_tests import async_test
 from tests.support.polling import eventually
-
-P = ParamSpec("P")
-
-
-def async_test(test: Callable[P, Coroutine[None, None, None]]) -> Callable[P, None]:
-    """Run a coroutine test on a new event loop."""
-
-    @wraps(test)
-    def wrapper(*arguments: P.args, **kwargs: P.kwargs) -> None:
-        asyncio.run(test(*arguments, **kwargs))
-
-    return wrapper
-
 
 ENTRIES = make_entries(4 * SIZE)
 TARGET = Position(
