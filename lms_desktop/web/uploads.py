@@ -364,7 +364,7 @@ class UploadQueue:
         await self._storage.write({name: item_key})
         if await self._load(upload_id) is None:  # Another tab has just finished or deleted the upload.
             await self._storage.write({name: None})
-            raise _missing_error()
+            raise missing_work_error()
         return UploadKey(item_key, is_used=False)
 
     @contextlib.asynccontextmanager
