@@ -78,12 +78,11 @@ POST = "post"
 GRADE_FILE = "gradefile"
 """Item types for the encryption context. These values are part of the stored format."""
 QUESTION_PADDING_STEP = 2_500
+"""A question to the tutor counts as a multiple of this many bytes."""
+REFUSAL_BYTES = 1_580
+"""Room for any signed refusal. With one step of the question, it fills the 4 KiB bucket."""
 ANSWER_PADDING_STEP = 8_250
-"""Tutor questions and answers are padded to a multiple of these sizes in bytes.
-
-An answer with three quotations fits one step, even in Greek or Cyrillic, and the longest exchange still fits
-an item.
-"""
+"""Under rules version 1, every answer counts as a multiple of this many bytes."""
 RECORD_OVERHEAD = 9
 """Bytes of msgpack framing around the question and answer."""
 
@@ -208,8 +207,8 @@ class ExchangeContent(ItemPlaintext):
     """The plaintext of a tutor exchange: the signed question and the signed answer.
 
     If the exchange failed, `answer` is empty, `partial` holds the text streamed so far and `code` gives the
-    reason. After padding, the size reveals the rough length of the question and its history, but not whether
-    the tutor answered or declined.
+    reason. After padding, the size of a refusal depends only on the rough length of the question and its
+    history, so a call for help looks like any other declined message.
     """
 
     TYPE = EXCHANGE
@@ -222,11 +221,19 @@ class ExchangeContent(ItemPlaintext):
     @property
     def padding_size(self) -> int:
         """The padded size in bytes."""
-        steps = (
-            -(-len(self.ask) // QUESTION_PADDING_STEP) * QUESTION_PADDING_STEP,
-            -(-len(self.answer) // ANSWER_PADDING_STEP) * ANSWER_PADDING_STEP,
-        )
-        return sum(steps) + RECORD_OVERHEAD
+        refusal = _round_up(len(self.ask), QUESTION_PADDING_STEP) + REFUSAL_BYTES + RECORD_OVERHEAD
+        return max(refusal, super().padding_size)
+
+    def padding_size_at(self, rules_version: int) -> int:
+        """Pad like 0.1.0 while the school may still have its apps."""
+        if rules_version >= 2:
+            return self.padding_size
+        question = _round_up(len(self.ask), QUESTION_PADDING_STEP)
+        return question + _round_up(len(self.answer), ANSWER_PADDING_STEP) + RECORD_OVERHEAD
+
+
+def _round_up(size: int, step: int) -> int:
+    return -(-size // step) * step
 
 
 class QuestionContent(ItemPlaintext):
@@ -289,8 +296,9 @@ def encrypt_item(
     if required_version(content) > staff.rules_version:
         raise FeatureUnavailableError
     key = item_key if item_key is not None else generate_item_key()
+    padding_size = content.padding_size_at(staff.rules_version)
     return EncryptedItem(
-        ciphertext=item_encryption.encrypt_item(key, encode(content), context, content.padding_size),
+        ciphertext=item_encryption.encrypt_item(key, encode(content), context, padding_size),
         commitment=key_commitment(key, context),
         staff=WrappedKey(staff.key, wrap_item_key(key, staff.public, context)),
         student=None

@@ -154,6 +154,7 @@ class StudentRequests:
         register(local.Submit, self._submit)
         register(local.ListOutbox, self._list_outbox)
         register(local.GetEnvelope, self._get_envelope)
+        register(local.GetCommand, self._get_own_exchange)
         register(local.GetCommandResult, self._call_as_author)
         register(local.GetReceipt, self._get_receipt)
         register(PutPiece, self._put_piece)
@@ -350,6 +351,16 @@ class StudentRequests:
         return ChunkPiece(pieces[request.index], remaining)
 
     # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
+
+    async def _get_own_exchange(self, request: local.GetCommand) -> bytes | None:
+        """Every log entry but the student's own exchanges looks like an erased one."""
+        require(self._download_bytes.take(0), Refusal.QUOTA)
+        raw = await self._call(request)
+        if raw is None:
+            return None
+        self._download_bytes.charge(len(raw))
+        envelope = Envelope.parse(raw)
+        return raw if envelope.author == self.student and envelope.kind == TutorExchange.KIND else None
 
     async def _tutor_state(self, request: local.GetTutorState) -> local.TutorState:
         await self._require_visible(get_course, request.course, self.student)

@@ -1,24 +1,40 @@
 """The length of a ciphertext reveals a size bucket and nothing about the numbers in the record."""
 
 import asyncio
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.encryption import GradeContent, OverrideContent, Recipient, encrypt_item
+from lms_desktop.client.encryption import (
+    ExchangeContent,
+    GradeContent,
+    OverrideContent,
+    Recipient,
+    encrypt_item,
+)
 from lms_desktop.client.local_autosaves import LocalAutosaveStore
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.trust.item_encryption import EncryptionContext, pad, unpad
-from lms_desktop.trust.primitives import EncryptionKey
+from lms_desktop.trust.primitives import EncryptionKey, SigningKey
+from lms_desktop.trust.tutor_messages import (
+    MAX_REASON_LENGTH,
+    MAX_SOURCES,
+    AnswerStatus,
+    QuotedPassage,
+    TutorAnswer,
+    TutorQuestion,
+)
 
 STAFF = Recipient(1, EncryptionKey(bytes(32)).public)
 POINTS = (None, 0, 100, 200, 300, 70_000, limits.MAX_POINTS)
 
 
-def length(content: ItemPlaintext) -> int:
+def length(content: ItemPlaintext, rules_version: int = 1) -> int:
+    staff = replace(STAFF, rules_version=rules_version)
     context = EncryptionContext(content.TYPE, 1, 1, 1, bytes(16), 0)
-    return len(encrypt_item(content, context, staff=STAFF, student=None).ciphertext)
+    return len(encrypt_item(content, context, staff=staff, student=None).ciphertext)
 
 
 def test_points_never_change_the_length_of_a_grade_even_at_a_bucket_boundary() -> None:
@@ -33,6 +49,33 @@ def test_short_feedback_looks_like_none() -> None:
 def test_an_extension_and_an_exemption_look_alike_for_any_student() -> None:
     extension = OverrideContent(3, 1, None, bytes(32), until=limits.MAX_TIMESTAMP)
     assert length(extension) == length(OverrideContent(70_000, 1, 5, bytes(32), exempt=True))
+
+
+def exchange(
+    text: str, status: AnswerStatus, reason: str = "", sources: tuple[QuotedPassage, ...] = ()
+) -> ExchangeContent:
+    cluster = bytes(32)
+    key = SigningKey(bytes(32))
+    question = TutorQuestion(7, 1, 0, bytes(16), limits.MAX_TIMESTAMP // 2, text).sign(cluster, key)
+    answer = TutorAnswer(1, question.digest(cluster), question.time_ms, status, 0, reason, sources=sources)
+    return ExchangeContent(question.raw, answer.sign(cluster, key).raw, "", "")
+
+
+@pytest.mark.parametrize("rules_version", [1, 2])
+def test_a_call_for_help_has_the_size_of_any_refusal(rules_version: int) -> None:
+    pages = (QuotedPassage(limits.MAX_NUMBER, 100_000, "", 500),) * MAX_SOURCES
+    refusals = [
+        exchange(text, AnswerStatus.DECLINED, reason, sources)
+        for text in ("Hi", "Who won the cup?", "I cannot go on like this. " * 75)
+        for reason in ("", "\N{GRINNING FACE}" * MAX_REASON_LENGTH)
+        for sources in ((), pages)
+    ]
+    assert len({length(refusal, rules_version) for refusal in refusals}) == 1
+
+
+def test_an_answer_with_three_quotations_takes_one_bucket_once_the_school_has_updated() -> None:
+    answer = exchange("Why?", AnswerStatus.ANSWERED, sources=(QuotedPassage(1, 1, "x" * 800, 500),) * 3)
+    assert [length(answer, rules_version) // 4096 for rules_version in (1, 2)] == [3, 1]
 
 
 def test_the_longest_text_fits_a_record() -> None:

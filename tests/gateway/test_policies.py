@@ -13,6 +13,7 @@ from msgspec import Raw
 from msgspec import inspect as types
 
 import lms_desktop.node.node  # noqa: F401 (defines every request)
+from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.courses import announcements, course, drafts, images
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.materials import add_section
@@ -27,6 +28,7 @@ from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor.conversations import load_conversation
 from lms_desktop.gateway.limits import GatewayLimits, Rate
 from lms_desktop.gateway.requests import COMMANDS
 from lms_desktop.protocol import local
@@ -51,7 +53,7 @@ from lms_desktop.school.submissions.submissions import (
     list_student_submissions,
     list_submissions_by_id,
 )
-from lms_desktop.school.tutor.tutor import list_conversation_exchanges
+from lms_desktop.school.tutor.tutor import ExchangeRow, list_conversation_exchanges
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
@@ -59,6 +61,7 @@ from tests.e2e.lab import Classroom, read_single_file, submit_file
 from tests.gateway.support import open_home, refusal_of, write_work
 from tests.support.exams import open_exam
 from tests.support.images import png
+from tests.support.polling import eventually
 
 UNLIMITED = Rate(10**9, 1)
 SECRET = "Confidential"
@@ -288,7 +291,7 @@ def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
         assert answered & QUERIES.keys() == {name for name, spec in QUERIES.items() if spec.remote}
         assert answered - QUERIES.keys() <= {
             *("Hello", "Subscribe", "GetStatus", "GetEntry", "FetchRows", "PresentPermits", "PutPiece"),
-            *("ListOutbox", "GetEnvelope", "GetCommandResult", "GetReceipt"),
+            *("ListOutbox", "GetEnvelope", "GetCommand", "GetCommandResult", "GetReceipt"),
         }
 
     asyncio.run(scenario())
@@ -384,6 +387,36 @@ def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, 
             assert await refusal_of(resubmit(phone, own, manifest=files.manifest)) == "missing_chunks"
             for changes in ({"attempt": 1}, {"remote": False}):
                 assert await refusal_of(resubmit(phone, own, 0, **changes)) == Refusal.NOT_ALLOWED
+
+    asyncio.run(scenario())
+
+
+def test_a_student_reads_only_their_own_exchanges_from_the_log(classroom: Classroom, tmp_path: Path) -> None:
+    async def ask(student: Session) -> ExchangeRow:
+        conversation = tutor.new_conversation_id()
+        async for _ in tutor.ask(student, course=classroom.course, conversation=conversation, text="Why?"):
+            pass
+        (row,) = await eventually(lambda: student.query(list_conversation_exchanges, conversation))
+        return row
+
+    async def scenario() -> None:
+        student, classmate = classroom.students
+        own = await ask(student)
+        await ask(classmate)
+        await submit_file(student, classroom.assignment, write_work(tmp_path, "work"))
+        async with open_home(classroom) as home:
+            phone = await home.pair(student)
+            log = range((await student.status()).applied + 2)
+            assert [index for index in log if await phone.link.call(local.GetCommand(index))] == [
+                own.position
+            ]
+            assert own.ciphertext == b""
+            assert (await load_conversation(phone, conversation=own.conversation)).first_question == "Why?"
+
+            await erase(classroom.admin, entries=[own.position], reason="Requested")
+            (erased,) = (await load_conversation(phone, conversation=own.conversation)).exchanges
+            assert "erased" in erased.error
+            assert await phone.link.call(local.GetCommand(own.position)) is None
 
     asyncio.run(scenario())
 

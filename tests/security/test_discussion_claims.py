@@ -122,6 +122,7 @@ def check_copied_question_cannot_be_decrypted() -> None:
     replica = LedgerReplica()
     assert [outcome.code for outcome in replica.apply(school.entries)][-4:] == [0, 0, 0, 0]
     exchanges = tutor.list_course_exchanges(replica.db, school.course, school.instructor.number, 0)[::-1]
+    exchanges = [replace(row, ciphertext=exchange.content.ciphertext) for row in exchanges]  # as in the log
     threads = [get_thread(replica.db, number)[0] for number in numbers]
     for kind, (alices, bobs) in ((EXCHANGE, exchanges), (QUESTION, threads)):
         assert can_decrypt(alices, kind, alices.staff_wrapped_key, school.course_key)

@@ -137,6 +137,10 @@ def test_replay_reproduces_the_tables_and_covers_the_release(release: Path, tmp_
         closing(asyncio.run(upgrade.open_storage(data, 2000, lambda _: None))) as storage,
         closing(sqlite3.connect(original)) as old,
     ):
+        # 0.1.0 kept a second copy of each exchange. `assert_unchanged` reads them from the log.
+        old.execute(
+            "UPDATE school_items SET ciphertext = x'' WHERE type = 'exchange' AND ciphertext <> x'00'"
+        )
         for table in set(tables.table_names(old)) & set(tables.table_names(storage.db)):
             before, after = (
                 {name for (name,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))}

@@ -1,7 +1,6 @@
 """Listing, decrypting and exporting tutor conversations."""
 
 import asyncio
-import contextlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -210,19 +209,27 @@ async def decrypt_exchanges_as_staff(session: Session, rows: Sequence[ExchangeRo
 
 
 async def _download_ciphertexts(session: Session, rows: Sequence[ExchangeRow]) -> list[ExchangeRow]:
-    """Fill in the ciphertexts that a guest's snapshot omits. They stay empty while it is offline."""
+    """Fill in the ciphertexts from the log. On an offline guest, those before its snapshot stay empty."""
     complete = list(rows)
+    is_offline = False
 
     async def download(offset: int) -> None:
-        raw = await session.link.call(GetCommand(rows[offset].position))
+        nonlocal is_offline
+        if is_offline:  # The remaining entries are older, and would each wait for a timeout.
+            return
+        try:
+            raw = await session.link.call(GetCommand(rows[offset].position))
+        except NodeRequestError:
+            is_offline = True
+            return
         ciphertext = (
             decode(TutorExchange, Envelope.parse(raw).body).content.ciphertext if raw else ERASED_CIPHERTEXT
         )
         complete[offset] = structs.replace(rows[offset], ciphertext=ciphertext)
 
-    with contextlib.suppress(NodeRequestError):
-        omitted = [offset for offset, row in enumerate(rows) if not row.ciphertext]
-        await run_concurrently(omitted, download, limit=CONCURRENT_DOWNLOADS)
+    omitted = [offset for offset, row in enumerate(rows) if not row.ciphertext]
+    omitted.sort(key=lambda offset: rows[offset].position, reverse=True)
+    await run_concurrently(omitted, download, limit=CONCURRENT_DOWNLOADS)
     return complete
 
 

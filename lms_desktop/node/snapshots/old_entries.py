@@ -48,14 +48,19 @@ class OldEntryFetcher:
                 old_entries.supply(await self._fetch(index))
 
     def _serve(self, _: Sender, request: GetLogEntry) -> Entry | None:
-        with contextlib.suppress(SegmentCorruptError):
-            return self._host.entry(request.index) if request.index <= self._ledger.applied else None
-        return None
+        return self._read(request.index) if request.index <= self._ledger.applied else None
+
+    def _read(self, index: int) -> Entry | None:
+        """Return an entry of the local log, or None if it predates the snapshot or its segment is damaged."""
+        try:
+            return self._host.entry(index)
+        except SegmentCorruptError:
+            return None
 
     async def _command(self, request: GetCommand) -> bytes | None:
         if not 0 < request.index <= self._ledger.applied:
             return None
-        entry = self._host.entry(request.index) or await self._fetch(request.index)
+        entry = self._read(request.index) or await self._fetch(request.index)
         with contextlib.suppress(WireError):
             return decode_payload(entry.payload)[0] if entry.type == EntryType.COMMAND else None
         return None

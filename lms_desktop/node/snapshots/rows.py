@@ -12,7 +12,6 @@ import msgpack
 
 from lms_desktop.node.ledger import tables
 from lms_desktop.node.storage.database import insert_all
-from lms_desktop.school.tutor.tutor import ON_DEMAND_COLUMNS
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.wire import WireError, encode
 
@@ -49,12 +48,7 @@ def dump_chunks(db: sqlite3.Connection) -> Iterator[bytes]:
 
 def _select_all(db: sqlite3.Connection, table: str) -> str:
     columns = db.execute("SELECT name, pk FROM pragma_table_info(?) ORDER BY cid", (table,)).fetchall()
-    values = [
-        f"""iif({omitted}, x'', "{name}")"""
-        if (omitted := ON_DEMAND_COLUMNS.get((table, name)))
-        else f'"{name}"'
-        for name, _ in columns
-    ]
+    values = [f'"{name}"' for name, _ in columns]
     (without_rowid,) = db.execute("SELECT wr FROM pragma_table_list(?)", (table,)).fetchone()
     key = [f'"{name}"' for name, rank in sorted(columns, key=lambda column: column[1]) if rank]
     return f"SELECT {', '.join(values)} FROM {table} ORDER BY {', '.join(key) if without_rowid else 'rowid'}"

@@ -4,6 +4,7 @@ from enum import IntEnum, StrEnum
 from typing import Annotated, Any
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
@@ -40,6 +41,7 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import (
+    ERASED_CIPHERTEXT,
     Command,
     Database,
     Erasable,
@@ -156,11 +158,6 @@ CREATE INDEX IF NOT EXISTS school_exchanges_author ON school_exchanges (
     author, course, position);
 CREATE INDEX IF NOT EXISTS school_exchanges_conversation ON school_exchanges (conversation, position);
 """)
-ON_DEMAND_COLUMNS = {("school_items", "ciphertext"): "type = 'exchange' AND length(ciphertext) > 1"}
-"""Maps (table, column) to the SQL condition under which a snapshot leaves the value empty.
-
-A guest downloads these ciphertexts from the log when someone reads them. No rule may depend on them.
-"""
 
 
 def require_own_conversation(db: Database, conversation: bytes, course: int, author: int) -> None:
@@ -269,7 +266,7 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
         command,
         ctx,
         "exchange",
-        command.content,
+        _without_ciphertext(command.content),
         course=command.course,
         assignment=command.assignment or 0,
         student=ctx.author,
@@ -289,6 +286,11 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
     return RuleResult(
         (exchange, command.course), Changes.TUTOR, course=command.course, audited=False, student=ctx.author
     )
+
+
+def _without_ciphertext(item: EncryptedItem) -> EncryptedItem:
+    """Leave the ciphertext to the log, where readers fetch it. A tombstone gives the row of an erasure."""
+    return item if item.ciphertext == ERASED_CIPHERTEXT else replace(item, ciphertext=b"")
 
 
 class TutorSettingRow(Row):
@@ -324,7 +326,10 @@ class TutorPolicyRow(Row):
 
 
 class ExchangeRow(EncryptedRow):
-    """An encrypted tutor exchange. ``name`` is its author's, and ``position`` is its log index."""
+    """An encrypted tutor exchange. ``name`` is its author's.
+
+    ``ciphertext`` is empty unless it was erased. It is stored only in the log entry at ``position``.
+    """
 
     exchange: int
     name: str

@@ -19,7 +19,7 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.protocol.local import GetRecoveryPreview, ItemState
-from lms_desktop.school.tutor.tutor import list_author_exchanges
+from lms_desktop.school.tutor.tutor import list_author_exchanges, list_conversation_exchanges
 from tests.client import pdfs
 from tests.e2e.lab import create_classroom, sign_in, submit_file
 from tests.e2e.machines.test_guest_machines import boot
@@ -70,11 +70,16 @@ def test_guest_reads_and_erases_what_predates_its_snapshot(tmp_path: Path) -> No
         with pytest.raises(BackupError, match="guest"):
             LedgerSource(guest.data, 0)
 
+        conversation = tutor.new_conversation_id()
+        async for _ in tutor.ask(student, course=course, conversation=conversation, text="What is a square?"):
+            pass
+        recent = await eventually(lambda: student.query(list_conversation_exchanges, conversation))
         voter.kill()
         guest.kill()
         await guest.restart()
-        (offline,) = await decrypt_own_exchanges(student, rows[:1])
+        offline, local = await decrypt_own_exchanges(student, [rows[0], *recent])
         assert "could not be downloaded" in offline.error
+        assert local.question == "What is a square?"
         with pytest.raises(NodeRequestError, match="guest computer"):
             await guest.link.call(GetRecoveryPreview(classroom.admin.person.number))
 

@@ -8,10 +8,12 @@ from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.tutor import conversations, tutor_settings
 from lms_desktop.client.tutor.chat import state_from_exchange
-from lms_desktop.protocol.local import AskTutor, CheckSafety
+from lms_desktop.protocol.local import AskTutor, CheckSafety, GetCommand
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
-from lms_desktop.school.tutor.tutor import ExchangeRow, TutorMode, list_conversation_exchanges
+from lms_desktop.school.tutor.tutor import ExchangeRow, TutorExchange, TutorMode, list_conversation_exchanges
+from lms_desktop.trust.envelope import Envelope
 from lms_desktop.views.screen.page import Route
+from lms_desktop.wire import decode
 from tests.support.polling import eventually
 from tests.tutor.relevance.test_safety import INDIRECT
 from tests.views.accessibility import find_label_problems
@@ -72,8 +74,10 @@ def test_the_stored_exchange_looks_like_any_off_topic_one(mia: Actor) -> None:
         send(mia, message)
         mia.wait_until(lambda: any(state.exchange for state in mia.page._chat.states))
         row = stored_row(mia)
+        raw = mia.run(mia.window.session.link.call(GetCommand(row.position)))
+        ciphertext = decode(TutorExchange, Envelope.parse(raw).body).content.ciphertext
         unencrypted.append(
-            (row.status, len(row.ciphertext), len(row.staff_wrapped_key), len(row.student_wrapped_key))
+            (row.status, len(ciphertext), len(row.staff_wrapped_key), len(row.student_wrapped_key))
         )
     assert unencrypted[0] == unencrypted[1]
 
