@@ -45,6 +45,7 @@ def main() -> int:
     parser.add_argument("name", choices=NAMES)
     parser.add_argument("--quick", action="store_true", help="finish within 50 s (links: two minutes)")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
+    parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
     parser.add_argument("--folder", type=Path, help="the data to use (answers, checking)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
@@ -64,7 +65,7 @@ def main() -> int:
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
     if arguments.against is not None:
-        options = [f"--{name}" for name in ("quick", "long") if getattr(arguments, name)]
+        options = [f"--{name}" for name in ("quick", "long", "frozen") if getattr(arguments, name)]
         options += [f"--folder={arguments.folder.resolve()}"] if arguments.folder else []
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
@@ -79,8 +80,9 @@ def main() -> int:
         _write(arguments.json, {**document, "against": arguments.against, **comparison.to_json()})
         return 0
     bench_options = {"folder": arguments.folder} if arguments.folder else {}
+    measure = module.measure_frozen if arguments.frozen else module.measure
     metrics: Mapping[str, float] = (
-        module.measure_long() if arguments.long else module.measure(arguments.quick, **bench_options)
+        module.measure_long() if arguments.long else measure(arguments.quick, **bench_options)
     )
     _print_title(arguments.name, started)
     width = max(map(len, metrics))

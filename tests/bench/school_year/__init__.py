@@ -15,6 +15,14 @@ Metrics:
     unrelated_submission_ms: The same for another instructor's course. The node still has to apply it.
     *_queries: The number of queries that the window makes for one such submission.
     *_reloads: How often the whole page was reloaded during all of them. It should be 0.
+
+With `--frozen`, it instead measures week 10 of a school of 745 students (55 with `--quick`). That needs Linux
+with user namespaces.
+
+Metrics:
+    member_boot_mb: The traffic until a member that was off for a day, such as a frozen computer, is current.
+    guest_boot_mb: The same for a guest.
+    member_disk_mb: The member's tables and log.
 """
 
 import asyncio
@@ -43,6 +51,13 @@ def measure(quick: bool) -> Mapping[str, float]:
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
         source = ensure_school(Path(os.environ.get("LMS_BENCH_SCHOOLS", scratch)), QUICK if quick else FULL)
         return asyncio.run(_measure(shutil.copytree(source, Path(scratch, "copy"))))
+
+
+def measure_frozen(quick: bool) -> Mapping[str, float]:
+    """Return the metrics of `frozen.py`."""
+    isolated = ("unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh")
+    command = (*isolated, sys.executable, "-m", f"{__name__}.frozen", *(["--quick"] if quick else []))
+    return dict(json.loads(subprocess.check_output(command)))
 
 
 def ensure_school(cache: Path, size: YearSize) -> Path:

@@ -77,7 +77,7 @@ async def build_school(folder: Path, size: YearSize) -> None:
     """Build a school in `folder`. `SchoolYear.FILE` is written last."""
     year = SchoolYear(reserve_ports(2))
     async with running_leader(folder, year) as leader:
-        builder = _YearBuilder(folder, year, leader)
+        builder = YearBuilder(folder, year, leader)
         await builder.create_school(size)
         for week in range(1, size.weeks + 1):
             for course in year.courses[: CLASSES if week % 2 else None]:
@@ -90,7 +90,9 @@ async def build_school(folder: Path, size: YearSize) -> None:
     (folder / year.FILE).write_bytes(msgspec.json.encode(year))
 
 
-class _YearBuilder:
+class YearBuilder:
+    """Sends a school's commands to its only node."""
+
     def __init__(self, folder: Path, year: SchoolYear, leader: DemoNode) -> None:
         self._folder = folder
         self._year = year
@@ -153,11 +155,15 @@ class _YearBuilder:
         commands += [self._grade(course, username) for username in course.submissions]
         await commit(self._leader.link, self._folder, commands)
 
+    async def provision(self, destination: Path, *, guests: bool) -> None:
+        """Write a provisioning file, and create its folder."""
+        destination.parent.mkdir(parents=True, exist_ok=True)
+        admin = self._sessions["admin"]
+        await machines.create_provisioning_file(admin, destination=destination, guests=guests, days=365)
+
     async def prepare_for_guests(self) -> None:
         """Create a guest token and fill the log to half an interval after the next snapshot."""
-        await machines.create_provisioning_file(
-            self._sessions["admin"], destination=self._folder / PROVISIONING_FILE, guests=True, days=365
-        )
+        await self.provision(self._folder / PROVISIONING_FILE, guests=True)
         index = (await self._leader.status()).applied
         snapshot = (index // SNAPSHOT_INTERVAL + 1) * SNAPSHOT_INTERVAL
         students = itertools.cycle((course, name) for course in self._year.courses for name in course.roster)
