@@ -27,6 +27,7 @@ nav:
       - guides/home-access.md
       - guides/install-debian.md
       - guides/install-windows.md
+      - guides/frozen-computers.md
       - guides/gateway.md
       - guides/updating.md
       - guides/windows-checklist.md

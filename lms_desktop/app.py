@@ -34,7 +34,13 @@ from PySide6.QtCore import (
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop.client.user_folder import open_user_folder
-from lms_desktop.config import machine_data_dir, service_data_dir, sign_in_folder, user_data_dir
+from lms_desktop.config import (
+    is_on_unfrozen_volume,
+    machine_data_dir,
+    service_data_dir,
+    sign_in_folder,
+    user_data_dir,
+)
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, set_language_from_environment
 from lms_desktop.system.filesystem import is_writable
@@ -428,12 +434,7 @@ class EmbeddedNode(QObject):
             if self._read_startup_status() is not None:
                 return  # `_poll_startup` reports it
             if not self._is_listening():
-                self.failed.emit(
-                    _(
-                        "The service is not running. Restart the computer or ask IT to start the "
-                        "lms-desktop service."
-                    )
-                )
+                self.failed.emit(self._explain_stopped_service())
             elif self._restarted:
                 self.started.emit()
             return
@@ -443,6 +444,17 @@ class EmbeddedNode(QObject):
         self._process.start(program, arguments)
         if self._restarted:
             self.started.emit()
+
+    def _explain_stopped_service(self) -> str:
+        from lms_desktop.node.machine.unfrozen_volume import require_volume_of
+
+        try:
+            require_volume_of(self._data)
+        except UserFacingError as error:
+            return str(error)
+        return _(
+            "The service is not running. Restart the computer or ask IT to start the lms-desktop service."
+        )
 
     def _read_startup_status(self) -> StartupStatus | None:
         from lms_desktop.protocol.startup import read_startup_status
@@ -471,6 +483,8 @@ class EmbeddedNode(QObject):
 
     def _is_service_managed(self) -> bool:
         """Return whether the data folder belongs to the system service or another user."""
+        if is_on_unfrozen_volume(self._data):
+            return True
         return self._data.is_dir() and (self._data == service_data_dir() or not is_writable(self._data))
 
     def _is_listening(self) -> bool:

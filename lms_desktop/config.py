@@ -27,6 +27,8 @@ REGISTRY_KEY = r"Software\LMS Desktop"
 DEFAULTS_FILE = Path("/etc/default/lms-desktop")
 SIGN_IN_FOLDER = "SIGN_IN_FOLDER"
 """The name of IT's setting for school sign-in, under `REGISTRY_KEY` or in `DEFAULTS_FILE`."""
+UNFROZEN_VOLUME = "UNFROZEN_VOLUME"
+"""The name of IT's setting that declares a computer frozen, and says which volume is not."""
 
 
 class ConfigError(Exception):
@@ -170,24 +172,55 @@ def _decode_base32(text: str) -> bytes:
     return base64.b32decode(text + "=" * (-len(text) % 8))
 
 
-def service_data_dir() -> Path:
-    """Return the machine-wide data folder that the installer creates for the system service."""
+def standard_data_dir() -> Path:
+    """Return the machine-wide data folder that the installer creates on the system disk."""
     shared = Path(platformdirs.site_data_dir(APP_NAME, appauthor=False))
     if sys.platform.startswith("linux"):
         shared = Path("/var/lib") / APP_NAME
     return shared
 
 
+def unfrozen_volume(defaults: Path = DEFAULTS_FILE) -> Path | None:
+    """Return the drive or mount point that keeps a frozen computer's data, or None on other computers.
+
+    `LMS_DESKTOP_UNFROZEN_VOLUME` overrides the installer's setting.
+    """
+    try:
+        value = os.environ.get("LMS_DESKTOP_UNFROZEN_VOLUME") or _read_setting(UNFROZEN_VOLUME, defaults)
+    except OSError:
+        return None
+    return parse_volume(value)
+
+
+def parse_volume(value: str) -> Path | None:
+    """Return the absolute path for a value of `UNFROZEN_VOLUME`, or None if it is empty or "off"."""
+    if value.lower() in ("", "off"):
+        return None
+    return Path(os.sep, value.rstrip("\\/") + os.sep).absolute()  # "T:" alone is a relative path.
+
+
+def is_on_unfrozen_volume(data_dir: Path) -> bool:
+    """Return whether this computer is frozen and `data_dir` is its data folder, which may not exist."""
+    return unfrozen_volume() is not None and data_dir.absolute() == service_data_dir()
+
+
+def service_data_dir() -> Path:
+    """Return the system service's data folder."""
+    volume = unfrozen_volume()
+    return standard_data_dir() if volume is None else volume / APP_NAME
+
+
 def machine_data_dir() -> Path:
     """Return the node's data folder.
 
-    In order of precedence: `LMS_DESKTOP_DATA`, the system service's folder if it exists, a folder of the
-    current OS user.
+    In order of precedence: `LMS_DESKTOP_DATA`, the system service's folder if it exists or the computer is
+    frozen, a folder of the current OS user.
     """
     override = os.environ.get("LMS_DESKTOP_DATA")
     if override:
         return Path(override)
-    if (shared := service_data_dir()).is_dir():
+    shared = service_data_dir()
+    if is_on_unfrozen_volume(shared) or shared.is_dir():
         return shared
     return Path(platformdirs.user_data_dir(APP_NAME, appauthor=False, roaming=False)) / "machine"
 
@@ -198,6 +231,11 @@ def user_data_dir() -> Path:
     if override:
         return Path(override)
     return Path(platformdirs.user_data_dir(APP_NAME, appauthor=False, roaming=False)) / "user"
+
+
+def is_reset_at_boot() -> bool:
+    """Return whether a restart deletes `user_data_dir`: the computer is a frozen member or a guest."""
+    return unfrozen_volume() is not None or os.access(machine_data_dir() / PROVISIONING_FILE, os.F_OK)
 
 
 def sign_in_folder(defaults: Path = DEFAULTS_FILE) -> Path | None:

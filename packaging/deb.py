@@ -23,7 +23,12 @@ from lms_desktop import __version__
 
 NAME = "lms-desktop"
 FILES = ROOT / "packaging" / "debian"
+EXECUTABLES = {
+    "prepare": "usr/libexec/lms-desktop/prepare",
+    "generator": "usr/lib/systemd/system-generators/lms-desktop-generator",
+}
 INSTALLED = {
+    **EXECUTABLES,
     "lms-desktop.service": "usr/lib/systemd/system/lms-desktop.service",
     "lms-desktop-gateway.service": "usr/lib/systemd/system/lms-desktop-gateway.service",
     "../../resources/Caddyfile": "usr/share/lms-desktop/Caddyfile",
@@ -214,9 +219,10 @@ def _stage_files(root: Path, bundle: Path, version: str, date: int) -> None:
 
 def _normalize_metadata(root: Path, date: int) -> None:
     """Make modes and mtimes independent of the build's umask and clock."""
+    programs = {root / "opt" / NAME / NAME, *(root / destination for destination in EXECUTABLES.values())}
     for path in (root, *root.rglob("*")):
         if not path.is_symlink():
-            is_executable = path.is_dir() or path.name in SCRIPTS or path == root / "opt" / NAME / NAME
+            is_executable = path.is_dir() or path.name in SCRIPTS or path in programs
             path.chmod(0o755 if is_executable else 0o644)
         os.utime(path, (date, date), follow_symlinks=False)
 

@@ -61,7 +61,8 @@ See https://learn.microsoft.com/windows/win32/msi/summary-list-of-all-custom-act
 INSTALL = (
     'setup install --provision="[PROVISION]" --installer="[OriginalDatabase]" --options="[NODE_OPTIONS]"'
     ' --scope="[FIREWALL_SCOPE]" --gateway="[GATEWAY_OPTIONS]"'
-    ' --sign-in-folder="[SIGN_IN_FOLDER] "'  # The space keeps a final backslash from escaping the quote.
+    # The spaces keep a final backslash from escaping the quote.
+    ' --sign-in-folder="[SIGN_IN_FOLDER] " --volume="[UNFROZEN_VOLUME] "'
 )
 STEPS = (
     ("CleanUp", DEFERRED, 1950, 'REMOVE="ALL" AND NOT UPGRADINGPRODUCTCODE', "setup remove --purge=[PURGE]"),
@@ -90,7 +91,8 @@ def build(bundle: Path, target: Path, version: str, date: int) -> Path:
         )
     copy_modules(target)
     set_shortcut_app_id(target)
-    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;GATEWAY_OPTIONS;FIREWALL_SCOPE;SIGN_IN_FOLDER;PURGE"
+    settings = "NODE_OPTIONS;GATEWAY_OPTIONS;FIREWALL_SCOPE;SIGN_IN_FOLDER;UNFROZEN_VOLUME"
+    secure = f"OLDER;NEWER;PROVISION;{settings};PURGE"
     execute_sql(
         target, f"UPDATE `Property` SET `Value` = '{secure}' WHERE `Property` = 'SecureCustomProperties'"
     )

@@ -44,7 +44,8 @@ from lms_desktop.errors import Text, as_text, decode_line, translatable
 from lms_desktop.i18n import _, format_integer, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan
 from lms_desktop.node.backup.source import LedgerSource
-from lms_desktop.node.errors import DataVersionError
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.machine.unfrozen_volume import require_volume_of
 from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.node.upgrade import require_current
 from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
@@ -76,10 +77,11 @@ def main(arguments: Sequence[str]) -> int:
     _run_in_background(options.lines)
     progress = _json_progress if options.lines else _terminal_progress
     try:
+        require_volume_of(options.data)
         if not options.lines:  # a subprocess of the node already runs as the node's user
             _switch_to_node_user(options)
         result = options.run(options, progress)
-    except (BackupError, ClientError, DataVersionError, InvalidDataError, TimeoutError) as error:
+    except (BackupError, ClientError, InvalidDataError, NodeError, TimeoutError) as error:
         if options.lines:
             _write_json_line({"error": [getattr(error, "code", "backup_failed"), as_text(error)]})
         else:

@@ -84,8 +84,9 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
     )
     args = parser.parse_args(arguments)
     laptop = _is_laptop(args.host) if args.laptop is None else args.laptop == "on"
+    data = args.data or config.machine_data_dir()
     return NodeOptions(
-        data=args.data or config.machine_data_dir(),
+        data=data,
         host=args.host,
         port=args.port,
         files_port=args.files_port,
@@ -97,6 +98,7 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         discard_work=args.discard_work,
         discovery=None if args.discovery is None else args.discovery == "on",
         laptop=laptop,
+        image_folder=config.standard_data_dir() if config.is_on_unfrozen_volume(data) else None,
     )
 
 

@@ -18,6 +18,8 @@ from filelock import FileLock
 
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.machine.unfrozen_volume import require_volume_of
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, read_questions
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.system import filesystem
@@ -47,8 +49,9 @@ def main(arguments: Sequence[str], *, data: Path) -> int:
     """
     options = _build_parser(data).parse_args(arguments)
     try:
+        require_volume_of(options.data)
         _run_subcommand(options, options.data / "tutor")
-    except (ModelError, EncoderError, TrialError, CsvFormatError) as error:
+    except (NodeError, ModelError, EncoderError, TrialError, CsvFormatError) as error:
         print(f"lms-desktop tutor: {error}", file=sys.stderr)
         return 1
     except OSError as error:

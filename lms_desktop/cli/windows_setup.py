@@ -1,7 +1,7 @@
 """`lms-desktop setup`: custom actions that the Windows installer runs as SYSTEM (`packaging/msi.py`).
 
     lms-desktop setup install [--provision FILE] [--installer FILE] [--options OPTIONS] [--scope NETWORKS]
-                              [--gateway OPTIONS] [--sign-in-folder FOLDER]
+                              [--gateway OPTIONS] [--sign-in-folder FOLDER] [--volume DRIVE]
     lms-desktop setup remove [--purge 1]
 
 Both are idempotent and log each step to the Application event log. On failure the installer shows the last
@@ -19,11 +19,23 @@ import psutil
 
 from lms_desktop.cli import windows_service
 from lms_desktop.client.machines.diagnostics import Health
-from lms_desktop.config import PROVISIONING_FILE, SIGN_IN_FOLDER, ConfigError, Provisioning, service_data_dir
+from lms_desktop.config import (
+    APP_NAME,
+    PROVISIONING_FILE,
+    SIGN_IN_FOLDER,
+    UNFROZEN_VOLUME,
+    ConfigError,
+    Provisioning,
+    parse_volume,
+    service_data_dir,
+    standard_data_dir,
+)
 from lms_desktop.doctor.local_checks import check_port_free
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.machine.data_dir import create_data_dir
 from lms_desktop.node.machine.identity import KEY_FILE
+from lms_desktop.node.machine.unfrozen_volume import require_volume
 from lms_desktop.system.filesystem import remove_folder, replace
-from lms_desktop.system.logs import LOG_FOLDER
 from lms_desktop.system.network import LOCAL_SUBNET, parse_firewall_scope
 from lms_desktop.system.subprocesses import (
     start_subprocess,
@@ -46,6 +58,7 @@ def main(arguments: Sequence[str]) -> int:
     install = subparsers.add_parser("install")
     install.add_argument("--provision", default="")
     install.add_argument("--sign-in-folder", default="", type=str.strip)
+    install.add_argument("--volume", default="", type=str.strip)
     install.add_argument("--installer", default="")
     install.add_argument("--options", default="")
     install.add_argument("--scope", default="")
@@ -54,13 +67,13 @@ def main(arguments: Sequence[str]) -> int:
     options = parser.parse_args(arguments)
     try:
         if options.command == "install":
-            _install(options.provision, options.installer, options.options, options.scope)
+            _install(options.provision, options.installer, options.options, options.scope, options.volume)
             _set_up_gateway(options.gateway)
             if options.sign_in_folder:
                 windows_service.write_setting(SIGN_IN_FOLDER, options.sign_in_folder)
         else:
             _remove(purge=bool(options.purge))
-    except (SetupError, ConfigError, OSError) as error:
+    except (SetupError, ConfigError, NodeError, OSError) as error:
         message = str(error)
         if isinstance(error, OSError):
             path = error.filename or service_data_dir()
@@ -71,9 +84,14 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _install(provision: str, installer: str, options: str, scope: str) -> None:
+def _install(provision: str, installer: str, options: str, scope: str, volume_name: str) -> None:
     """Validate the input before changing anything, so that a failure leaves no partial installation."""
-    data_dir = service_data_dir()
+    volume_name = volume_name or windows_service.read_setting(UNFROZEN_VOLUME)
+    volume = parse_volume(volume_name)
+    if volume is not None:
+        require_volume(volume)
+    standard_dir = standard_data_dir()
+    data_dir = standard_dir if volume is None else volume / APP_NAME
     provisioning = (
         _read_provisioning(Path(provision))
         if provision
@@ -91,10 +109,12 @@ def _install(provision: str, installer: str, options: str, scope: str) -> None:
     for result in map(check_port_free, ports):
         if result.state is Health.FAULT:
             raise SetupError(f"{result.what} {result.fix}")
-    _create_data_folder(data_dir)
+    for folder in {standard_dir, data_dir}:
+        _create_data_folder(folder)
+    windows_service.write_setting(UNFROZEN_VOLUME, "" if volume is None else volume_name)
     event_log.report(f"Data folder {data_dir} is ready. Only administrators and the service can write to it.")
     if provisioning:
-        (data_dir / PROVISIONING_FILE).write_bytes(provisioning)
+        (standard_dir / PROVISIONING_FILE).write_bytes(provisioning)  # where a disk image includes it
         event_log.report("Provisioning file installed. This computer will join the school automatically.")
     windows_service.write_setting(windows_service.OPTIONS_VALUE, options)
     windows_service.write_setting(windows_service.FIREWALL_SCOPE_VALUE, scope)
@@ -128,7 +148,10 @@ def _remove(*, purge: bool) -> None:
     _wait_for_other_processes()
     _run_netsh_firewall("delete", "rule", f"name={FIREWALL_RULE}")
     if purge:
-        remove_folder(service_data_dir(), ignore_errors=False)
+        for folder in {standard_data_dir(), service_data_dir()}:
+            if folder.exists():
+                remove_folder(folder)
+        windows_service.write_setting(UNFROZEN_VOLUME, "")
         windows_service.write_setting(SIGN_IN_FOLDER, "")
         windows_service.write_setting(windows_service.OPTIONS_VALUE, "")
         windows_service.write_setting(windows_service.FIREWALL_SCOPE_VALUE, "")
@@ -178,10 +201,7 @@ def _create_data_folder(data_dir: Path) -> None:
             f"{data_dir} was writable by {', '.join(writers)} and has been moved to {quarantine}.",
             failed=True,
         )
-    logs = data_dir / LOG_FOLDER
-    logs.mkdir(parents=True, exist_ok=True)
-    acl.restrict_folder(data_dir)
-    acl.grant_read_to_users(logs)
+    create_data_dir(data_dir)
 
 
 def _allow_inbound(protocol: str, networks: str, *ports: int) -> None:

@@ -143,6 +143,12 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
     people = await session.query(list_people)
     cluster = await load_overview(session)
     administrators = sum(row.active and row.key > 0 and row.role == Role.ADMINISTRATOR for row in people)
+    warnings = (
+        cluster.guest_warning,
+        cluster.snapshot_warning,
+        cluster.replacement_warning,
+        cluster.storage_notice,
+    )
     return AdministratorOverview(
         people=len(people),
         awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),
@@ -151,7 +157,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         storage_nodes=sum(row.storage_node for row in cluster.members),
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
         backup_warning=format_backup_warning(await get_backup_state(session)),
-        machine_warnings=tuple(filter(None, (cluster.guest_warning, cluster.storage_notice))),
+        machine_warnings=tuple(filter(None, warnings)),
         is_sole_administrator=administrators < 2,
         teaching=await load_instructor_overview(session),
     )

@@ -11,6 +11,7 @@ from typing import Final
 
 from lms_desktop import __version__
 from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.system import filesystem
 
@@ -42,3 +43,10 @@ def open_user_folder(folder: Path) -> Path:
             content = json.dumps({"format": FORMAT, "program": __version__})
             filesystem.write_atomically(folder / VERSION_FILE, content.encode())
     return folder
+
+
+def with_restart_warning(text: str) -> str:
+    """Qualify sentences that promise to keep something in the user's folder, if a restart would delete it."""
+    if not is_reset_at_boot():
+        return text
+    return text + " " + _("Restarting this computer deletes unsent text and edited files.")

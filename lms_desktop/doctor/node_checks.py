@@ -46,7 +46,9 @@ BENIGN_DROP_REASONS = (
 """Drops that are normal when machines shut down, join, leave or are upgraded."""
 
 
-SEPARATELY_CHECKED_ALARMS = frozenset((Alarm.BACKUP_OVERDUE, Alarm.CLOCK_SKEW, Alarm.MESSAGES_DROPPED))
+SEPARATELY_CHECKED_ALARMS = frozenset(
+    (Alarm.BACKUP_OVERDUE, Alarm.CLOCK_SKEW, Alarm.MESSAGES_DROPPED, Alarm.SNAPSHOTS_LARGE)
+)
 """Alarms that have a dedicated check in this module."""
 
 
@@ -83,14 +85,22 @@ async def fetch_snapshot(link: NodeClient) -> NodeSnapshot:
 
 
 def check_cluster(snapshot: NodeSnapshot) -> list[Finding]:
-    """Check versions, membership, quorum, clocks and divergence."""
+    """Check versions, membership, quorum, clocks, divergence and the size of snapshots."""
     return [
         *_check_versions(snapshot),
         *_check_membership(snapshot),
         *_check_clock_skew(snapshot),
         *_check_cluster_time(snapshot),
         *_check_divergence(snapshot),
+        *_check_guest_snapshots(snapshot),
     ]
+
+
+def _check_guest_snapshots(snapshot: NodeSnapshot) -> list[Finding]:
+    alarm = Alarm.SNAPSHOTS_LARGE
+    if not any(alarm in machine.storage_alarms for machine in snapshot.machines):
+        return []
+    return [Finding(alarm.value, Health.NOTE, _(alarm.message), _(alarm.remedy))]
 
 
 def check_alarms(status: NodeStatus) -> list[Finding]:

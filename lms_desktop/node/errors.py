@@ -26,6 +26,14 @@ class RoamingProfileError(NodeConfigError):
     """The data directory is in a Windows roaming profile."""
 
 
+class UnsuitableVolumeError(NodeConfigError):
+    """A frozen computer's unfrozen volume cannot hold a data directory."""
+
+
+class VolumeMissingError(NodeError):
+    """A frozen computer's unfrozen volume is not mounted. The service manager keeps restarting the node."""
+
+
 class DirectoryLockedError(NodeError):
     """Another node has locked the data directory."""
 

@@ -3,16 +3,17 @@
 import asyncio
 import contextlib
 import gc
+import itertools
 import logging
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
 import zmq
 
 from lms_desktop import __version__
-from lms_desktop.config import PROVISIONING_FILE
+from lms_desktop.config import PROVISIONING_FILE, Provisioning, Seed
 from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.node import upgrade
 from lms_desktop.node.bootstrap import NodeState, bootstrap_cluster, open_node_state
@@ -23,7 +24,7 @@ from lms_desktop.node.machine.boots import BootRegistry
 from lms_desktop.node.machine.data_dir import DataDirectory
 from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
 from lms_desktop.node.machine.runtime import cancel_and_wait
-from lms_desktop.node.membership import guest
+from lms_desktop.node.membership import frozen, guest
 from lms_desktop.node.membership.join import (
     JOIN_RETRY_DELAY_S,
     JoinCredentials,
@@ -76,6 +77,7 @@ class Node:
         self._clock = options.clock
         self._loop = asyncio.get_running_loop()
         self._cluster: ClusterInfo | None = None
+        self._provisioning: Provisioning | None = None
         self._member: ClusterMember | None = None
         self._join_task: asyncio.Task[None] | None = None
         self._join_alarms: tuple[ActiveAlarm, ...] = ()
@@ -105,10 +107,10 @@ class Node:
                 await cancel_and_wait(opening)
                 return
             storage = opening.result()
-            joined = (self._folder / cluster_file.CLUSTER_FILE).exists()
-            self._provisioning = find_provisioning(self._folder, self._options.provision, has_joined=joined)
             if self._provisioning is not None and self._provisioning.guest:
                 guest.clear_stale_identity(self._folder)
+            elif self._provisioning is not None and guest.has_joined(self._folder):
+                guest.clear_identity(self._folder)  # It becomes a member, and keeps its outbox.
             state = open_node_state(storage, self._provisioning, self._clock.utc_ms(), stack)
             self.identity = state.identity
             self._storage = state.storage
@@ -148,6 +150,7 @@ class Node:
             if upgrade.check_versions(self._folder):
                 report(0)
             archive_if_scheduled(self._folder)
+            self._provisioning = self._find_provisioning()
             interval = self._options.timeouts.snapshot_interval_entries
             storage = await upgrade.open_storage(self._folder, interval, report)
             await upgrade.update_archives(self._folder, report)
@@ -157,6 +160,13 @@ class Node:
             raise
         clear_startup_status(self._folder)
         return storage
+
+    def _find_provisioning(self) -> Provisioning | None:
+        options = self._options
+        if options.image_folder is not None:
+            return frozen.find_member_provisioning(self._folder, options.image_folder, options.provision)
+        joined = (self._folder / cluster_file.CLUSTER_FILE).exists()
+        return find_provisioning(self._folder, options.provision, has_joined=joined)
 
     def _listen(self, stack: contextlib.AsyncExitStack) -> None:
         context: Context = zmq.Context()
@@ -197,7 +207,13 @@ class Node:
     def _resume_or_join(self, state: NodeState) -> None:
         """Resume as a member of the stored cluster, or join the one in the provisioning file."""
         if state.cluster is not None and state.cloned_identity is not None:
-            self._start_joining(JoinCredentials.from_cloned_identity(state.cluster, state.cloned_identity))
+            candidates = [JoinCredentials.from_cloned_identity(state.cluster, state.cloned_identity)]
+            file = self._provisioning
+            if file is not None and not file.guest and file.cluster_id == state.cluster.cluster_id:
+                candidates.append(
+                    JoinCredentials.from_provisioning(file)
+                )  # One key admits only a few clones.
+            self._start_joining(*candidates)
         elif state.cluster is not None and self._needs_snapshot:
             self.lifecycle.transition_to(MachineState.JOINING)
             self._join_task = self._loop.create_task(self._finish_joining(state.cluster))
@@ -382,6 +398,8 @@ class Node:
 
     def _join_school(self, request: local.JoinSchool) -> None:
         provisioning = parse_provisioning(request.file)
+        if self._options.image_folder is not None:
+            frozen.reject_guest_file(provisioning)
         is_stranded = any(active.alarm is Alarm.STRANDED for active in self._status().visible_alarms)
         if (self.lifecycle.state.is_excluded or is_stranded) and provisioning.cluster_id == self.cluster_id:
             self._rejoin(request.file)
@@ -404,33 +422,39 @@ class Node:
         schedule_rejoin(self._folder)
         self.lifecycle.restart()
 
-    def _start_joining(self, credentials: JoinCredentials, *, guest: bool = False) -> None:
+    def _start_joining(self, *candidates: JoinCredentials, guest: bool = False) -> None:
         self.lifecycle.transition_to(MachineState.JOINING)
         if self._join_task is not None:
             self._join_task.cancel()
-        self._join_task = self._loop.create_task(self._join(credentials, guest))
+        self._join_task = self._loop.create_task(self._join(candidates, guest))
 
-    async def _join(self, credentials: JoinCredentials, is_guest: bool) -> None:
-        current = credentials
+    async def _enrol(self, candidates: Sequence[JoinCredentials]) -> ClusterInfo:
+        """Try the credentials in turn until the school admits this machine."""
+        discovered: Sequence[Seed] = ()
+        turns = itertools.cycle(candidates)
         while True:
-            host = self._options.advertised_host(seed.host for seed in current.seeds)
+            credentials = next(turns)
+            seeds = [*credentials.seeds, *discovered]
+            host = self._options.advertised_host(seed.host for seed in seeds)
             self._transport.address = host, *self._transport.address[1:]
             try:
-                cluster = await join_cluster(
+                return await join_cluster(
                     self._transport.context,
-                    current,
+                    replace(credentials, seeds=seeds),
                     self.identity,
                     self.machine_name,
                     self._transport.address,
-                    laptop=self._options.laptop,
+                    laptop=self._options.laptop or self._options.image_folder is not None,
                 )
-                break
             except PeerError as error:
-                self._report_joining(make_alarm(Alarm.JOINING, reason=as_text(error)))
+                reason = credentials.explain(error, self._clock.utc_ms())
+                self._report_joining(make_alarm(Alarm.JOINING, reason=reason))
             if self._options.is_discovery_enabled(self._provisioning is None or self._provisioning.discovery):
                 discovered = await discover_seeds(credentials, host)
-                current = replace(credentials, seeds=[*credentials.seeds, *discovered])
             await asyncio.sleep(JOIN_RETRY_DELAY_S)
+
+    async def _join(self, candidates: Sequence[JoinCredentials], is_guest: bool) -> None:
+        cluster = await self._enrol(candidates)
         restore_archived_outbox(self._folder, cluster)
         discard_snapshot(self._storage, self._ledger)
         self._storage.set_incarnation(self.identity.incarnation)  # Until now, the disk kept its old vote.

@@ -34,6 +34,8 @@ class NodeOptions:
     """The maximum size of the blob store."""
     laptop: bool = False
     """The machine does not join as a storage node, and prefetches the work that its users grade."""
+    image_folder: Path | None = None
+    """On a frozen computer, the standard data folder of its disk image. `data` is on an unfrozen volume."""
     clock: Clock = SYSTEM_CLOCK
     timeouts: Timeouts = DEFAULT_TIMEOUTS
     trace: TraceHook = no_trace

@@ -20,9 +20,11 @@ from lms_desktop.node.machine.data_dir import (
     DataDirectory,
     adjust_ballast,
     clear_data_dir,
+    create_data_dir,
     restrict_permissions,
 )
 from lms_desktop.node.machine.lifecycle import MachineState
+from lms_desktop.node.machine.unfrozen_volume import require_volume
 from lms_desktop.node.node import Node
 from lms_desktop.node.options import NodeOptions
 from lms_desktop.node.recovery.archive import count_unsynced_work
@@ -45,6 +47,10 @@ def run(options: NodeOptions) -> int:
     if os.name == "posix":
         os.umask(0o077)
     try:
+        if options.image_folder is not None:
+            require_volume(options.data.absolute().parent)
+            if not options.data.exists():  # a new clone, or a wiped volume
+                create_data_dir(options.data)
         options.data.mkdir(mode=0o755, parents=True, exist_ok=True)
         if options.reset_identity:
             _reset(options)

@@ -9,6 +9,7 @@ from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import N_
+from lms_desktop.wire import values_since
 
 
 class Capability(Flag):
@@ -54,6 +55,7 @@ class _AlarmSpec(NamedTuple):
     self_healing: bool = False
 
 
+@values_since(SNAPSHOTS_LARGE=2)
 class Alarm(Enum):
     """Every alarm that a node can raise. A member's value is its wire name."""
 
@@ -177,6 +179,15 @@ class Alarm(Enum):
         "loading_snapshot",
         N_("This computer is downloading the school's data ({percent}%)."),
         N_("Leave this computer on. You can sign in when it has finished."),
+        self_healing=True,
+    )
+    SNAPSHOTS_LARGE = _AlarmSpec(
+        "snapshots_large",
+        N_("Each guest computer now downloads more than 200 MB at every start, and this will keep growing."),
+        N_(
+            "Keep their data on an unfrozen volume instead (see “Set up frozen computers” in the guides), "
+            "then revoke the guest provisioning files."
+        ),
         self_healing=True,
     )
     REMOVED = _AlarmSpec(
@@ -379,5 +390,11 @@ PEER_COMPARISON_ALARMS: Final = frozenset(
     (Alarm.STATE_DIVERGED, Alarm.VOTERS_SPLIT, Alarm.LOG_DIVERGED, Alarm.FORK, Alarm.STRANDED)
 )
 """Alarms raised by comparing with peers. After a majority rollback they blame the wrong machines."""
-STORAGE_ALARMS: Final = (Alarm.DISK_LOW, Alarm.BLOB_STORE_FULL, Alarm.BLOB_STORE_DAMAGED, Alarm.BLOBS_MISSING)
+STORAGE_ALARMS: Final = (
+    Alarm.DISK_LOW,
+    Alarm.BLOB_STORE_FULL,
+    Alarm.BLOB_STORE_DAMAGED,
+    Alarm.BLOBS_MISSING,
+    Alarm.SNAPSHOTS_LARGE,
+)
 """Alarms that are gossiped, so that administrators see them on any computer."""

@@ -301,12 +301,13 @@ class NodeStatus(Extensible):
     def alarm_text(self) -> str:
         """The translated messages and remedies of the visible alarms, or "" if there are none.
 
-        A majority rollback is left out because `majority_rollback` reports it.
+        A majority rollback is left out because `majority_rollback` reports it. So are large snapshots, which
+        concern the whole school and are reported through `MachineInfo`.
         """
         return " ".join(
             f"{active.message} {active.remedy}"
             for active in self.visible_alarms
-            if active.alarm is not Alarm.MAJORITY_ROLLBACK
+            if active.alarm not in (Alarm.MAJORITY_ROLLBACK, Alarm.SNAPSHOTS_LARGE)
         )
 
 

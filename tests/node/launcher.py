@@ -32,6 +32,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
         ahead_ms: Skews the wall clock, and skips the grace period for time synchronisation.
         clock_file: Lets `set_clock` move the wall clock while the node runs.
         snapshot_interval: Entries between snapshots.
+        large_snapshot_bytes: The size above which such a snapshot raises an alarm.
         fake_hardware: Derive the MAC address from the node's one-letter name.
         protocols: The lowest and highest supported version of the local protocol.
         version: The program version that the node reports.
@@ -45,6 +46,7 @@ class Settings(msgspec.Struct, omit_defaults=True):
     ahead_ms: int = 0
     clock_file: str = ""
     snapshot_interval: int = 0
+    large_snapshot_bytes: int = 0
     fake_hardware: bool = False
     protocols: tuple[int, int] | None = None
     version: str = ""
@@ -110,6 +112,9 @@ def main(settings: Settings, arguments: list[str]) -> int:
         options = replace(options, clock=_shared_clock(Path(settings.clock_file)))
     if settings.snapshot_interval:
         timeouts = Timeouts(snapshot_interval_entries=settings.snapshot_interval, snapshot_delay_s=0)
+        options = replace(options, timeouts=timeouts)
+    if settings.large_snapshot_bytes:
+        timeouts = replace(options.timeouts, large_snapshot_bytes=settings.large_snapshot_bytes)
         options = replace(options, timeouts=timeouts)
     if settings.fake_hardware:
         name = arguments[arguments.index("--name") + 1]

@@ -17,7 +17,7 @@ _MOUNT_SCRIPT = """
 set -e
 mount -t tmpfs -o mode=755 tmpfs "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
+mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/upper,workdir=$1/work" "$1/root"
 mount --bind /dev "$1/root/dev"
 mount -t proc proc "$1/root/proc"
 mount -t tmpfs tmpfs "$1/root/run"
@@ -41,7 +41,8 @@ _BOOKKEEPING = (
 class OverlayRoot:
     """A mounted overlay."""
 
-    def __init__(self, holder: int, folder: Path) -> None:
+    def __init__(self, holder: int, folder: Path, packages: Path) -> None:
+        self._packages = packages
         self._enter = ["nsenter", "--target", str(holder), "--mount"]
         self._folder = folder
         self.path = Path(f"/proc/{holder}/root{folder}/root")
@@ -68,6 +69,16 @@ class OverlayRoot:
             stderr=subprocess.STDOUT,
             text=True,
         )
+
+    def mount(self, source: Path, target: str) -> None:
+        """Mount a folder of the host at an existing folder of the overlay."""
+        subprocess.run(
+            [*self._enter, "mount", "--bind", str(source), f"{self._folder}/root{target}"], check=True
+        )
+
+    def boot(self, folder: Path) -> contextlib.AbstractContextManager[OverlayRoot]:
+        """Mount at `folder` a copy of this root whose changes are discarded, as with overlayroot."""
+        return _mounted(self._enter, folder, self._packages, f"{self._folder}/upper:/")
 
     def changes(self) -> set[str]:
         """Return the paths added, changed or deleted, except bookkeeping files and existing folders."""
@@ -97,10 +108,15 @@ def skip_reason() -> str:
     return "" if probe.returncode == 0 else "mount namespaces are not permitted"
 
 
-@contextlib.contextmanager
-def overlay_root(folder: Path, packages: Path) -> Iterator[OverlayRoot]:
+def overlay_root(folder: Path, packages: Path) -> contextlib.AbstractContextManager[OverlayRoot]:
     """Mount an overlay at `folder` in a private mount namespace."""
+    return _mounted([], folder, packages, "/")
+
+
+@contextlib.contextmanager
+def _mounted(enter: list[str], folder: Path, packages: Path, layers: str) -> Iterator[OverlayRoot]:
     command = [
+        *enter,
         "unshare",
         "--mount",
         "--propagation",
@@ -111,8 +127,9 @@ def overlay_root(folder: Path, packages: Path) -> Iterator[OverlayRoot]:
         "sh",
         str(folder),
         str(packages),
+        layers,
     ]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder:
         assert holder.stdout is not None
         assert holder.stdout.readline() == "ready\n", "the overlay cannot be mounted"
-        yield OverlayRoot(holder.pid, folder)
+        yield OverlayRoot(holder.pid, folder, packages)

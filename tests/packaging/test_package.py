@@ -36,6 +36,7 @@ from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.gradebook.test_gradebook import percents
 from tests.e2e.lab import create_classroom, read_single_file, submit_file
 from tests.packaging import tutor_sample
+from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.video_sample import assert_plays_video
@@ -427,6 +428,13 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     assert root.changes() <= ACCOUNTS
     for file in map(Path, root.changes()):
         assert root.run("cat", f"/{file}") == (Path("/") / file).read_text("utf-8"), file
+
+
+def test_frozen_computer_keeps_its_data(root: OverlayRoot, tmp_path: Path) -> None:
+    install(root, "1.deb")
+    assert_frozen_computer_keeps_its_data(root, tmp_path)
+    install(root, "2.deb")
+    assert f'UNFROZEN_VOLUME="{MOUNT_POINT}"' in root.run("cat", "/etc/default/lms-desktop").splitlines()
 
 
 def test_installed_school_is_upgraded_to_the_next_release(

@@ -34,7 +34,7 @@ from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.video_sample import assert_plays_video
-from tests.support.polling import eventually
+from tests.support.polling import eventually, until
 from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.upgrade.lab import TOTAL, grade_late_work
@@ -216,6 +216,43 @@ def test_gateway_service_is_off_until_enabled_and_survives_an_upgrade(
     assert computer.msiexec(f"/x {windows_path(installers[1])} PURGE=1")[0] == 0
     assert is_uninstalled(computer)
     release_ports(port)
+
+
+def test_data_on_an_unfrozen_volume_survives_repair_upgrade_and_removal(
+    installers: Installers, computer: Computer, options: str, file: Path, tmp_path: Path
+) -> None:
+    def msiexec(arguments: str) -> None:
+        status, log = computer.msiexec(arguments)
+        assert status == 0, log
+
+    first, second = map(windows_path, installers[:2])
+    properties = f"{options} UNFROZEN_VOLUME=T: PROVISION={windows_path(file)}"
+    status, log = computer.msiexec(f"/i {first} {properties}")
+    assert status == INSTALL_FAILURE
+    assert "is not available (T:" in log
+    assert is_uninstalled(computer)
+
+    (tmp_path / "other.txt").touch()
+    (computer.prefix / "dosdevices" / "t:").symlink_to(tmp_path)
+    data = tmp_path / "lms-desktop"
+    msiexec(f"/i {first} {properties}")
+    until((data / "school.json").exists)
+    key = json.loads((data / "machine.key").read_bytes())["ed25519"]
+    assert (computer.data / "provision.json").exists(), "clones of the image need it"
+    for arguments in (
+        f"/i {first} REINSTALL=ALL REINSTALLMODE=amus",
+        f"/i {second}",
+        f"/x {second}",
+        f"/i {second}",
+    ):
+        msiexec(arguments)
+        assert json.loads((data / "machine.key").read_bytes())["ed25519"] == key
+    assert r"T:\lms-desktop" in run_installed(computer, "doctor")[1]
+    assert not (computer.data / "machine.key").exists()
+
+    msiexec(f"/x {second} PURGE=1")
+    assert is_uninstalled(computer)
+    assert [path.name for path in tmp_path.iterdir()] == ["other.txt"]
 
 
 def test_unwritable_data_folder_aborts_the_installation(

@@ -1,4 +1,4 @@
-"""The MSI is reproducible and can be signed."""
+"""The MSI is reproducible, can be signed and passes its properties on."""
 
 import shutil
 import subprocess
@@ -56,3 +56,22 @@ def test_msi_is_reproducible(tmp_path: Path) -> None:
     assert msi.build(again / "bundle", again / "second.msi", "1.2.3", DATE).read_bytes() == first
     (bundle / "notes.txt").write_text("other", "ascii")
     assert msi.build(bundle, tmp_path / "third.msi", "1.2.3", DATE).read_bytes() != first
+
+
+def test_unfrozen_volume_reaches_the_setup_action(tmp_path: Path) -> None:
+    import msi
+
+    bundle = tmp_path / "bundle"
+    bundle.mkdir()
+    for name in (msi.PROGRAM, msi.WINDOW, msi.MODULES, msi.COPY):
+        (bundle / name).write_text(name, "ascii")
+    installer = msi.build(bundle, tmp_path / "lms-desktop.msi", "1.2.3", DATE)
+
+    def last_column(table: str, key: str) -> str:
+        rows = subprocess.check_output(["msiinfo", "export", str(installer), table], text=True).splitlines()
+        return next(row.rstrip("\t").split("\t")[-1] for row in rows if row.startswith(f"{key}\t"))
+
+    assert "UNFROZEN_VOLUME" in last_column("Property", "SecureCustomProperties").split(";")
+    command = last_column("CustomAction", "PrepareSetUp")
+    assert command.endswith('--volume="[UNFROZEN_VOLUME] "')
+    assert len(command) <= 255, "the width of the Target column"

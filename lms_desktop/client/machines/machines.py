@@ -9,6 +9,7 @@ from pathlib import Path
 
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.files import printouts
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.link import Link
 from lms_desktop.client.machines.updates import UpdateProgress, load_update_progress
 from lms_desktop.client.session import Session, WriteResult
@@ -39,12 +40,14 @@ from lms_desktop.school.machines.lifecycle import (
 )
 from lms_desktop.school.machines.machines import (
     GuestTokenAdd,
+    MachineIdentityRow,
     MachineRow,
     MachineUpdate,
     TokenAdd,
     TokenRevoke,
     TokenRow,
     list_machines,
+    list_replaced_machines,
     list_tokens,
 )
 from lms_desktop.school.schema import Command
@@ -74,6 +77,7 @@ class MachinesOverview:
         clock_warning: Non-empty if cluster time is, or recently was, ahead.
         unconfirmed_storage: Storage nodes that no administrator has chosen. Empty in a school of one machine.
         guest_warning: Non-empty if a guest token is about to expire or has just expired.
+        replaced: Members whose computer has since joined again, because it lost its data folder.
         gateway: The ID of the gateway's machine, or None while home access is off.
     """
 
@@ -86,6 +90,28 @@ class MachinesOverview:
     unconfirmed_storage: tuple[MachineRow, ...] = ()
     guest_warning: str = ""
     gateway: int | None = None
+    replaced: tuple[MachineIdentityRow, ...] = ()
+
+    @property
+    def snapshot_warning(self) -> str:
+        """Says what to do about snapshots that have grown large for guests. Empty until then."""
+        alarm = Alarm.SNAPSHOTS_LARGE
+        if not any(alarm in row.storage_alarms for row in self.members):
+            return ""
+        return f"{_(alarm.message)} {_(alarm.remedy)}"
+
+    @property
+    def replacement_warning(self) -> str:
+        """Names the computers that lost their data folder. Empty once their old entries are removed."""
+        online = {row.machine for row in self.members if row.online}
+        names = sorted({row.name for row in self.replaced if row.machine not in online})
+        if not names:
+            return ""
+        return _(
+            "These computers lost their data and joined again: {names}. Ask their users to check that their "
+            "latest work is listed, and remove the old entries. If they are frozen, check that their data is "
+            "on an unfrozen volume."
+        ).format(names=summarize_names(names))
 
     @property
     def storage_notice(self) -> str:
@@ -145,6 +171,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
         tuple(row for row in members if row.storage_node and not row.storage_confirmed and len(members) > 1),
         format_guest_warning(await session.query(list_tokens), await session.now_ms(), school.zone),
         access.machine if access.gateway_enabled else None,
+        tuple(await session.query(list_replaced_machines)),
     )
 
 

@@ -35,6 +35,7 @@ from lms_desktop.client.workspaces.state import (
     merge,
     starter_state,
 )
+from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.records import blob_file_key
@@ -103,7 +104,10 @@ class Workspace:
         """The reason by name for each file that would be lost with this computer."""
         files = self.listing.files.items()
         waiting = (name for name, entry in files if self._stored.get(name) != entry.sha256)
-        return dict.fromkeys(waiting, _("Saved on this computer only")) | self.listing.problems
+        reason = (
+            _("Lost if this computer restarts") if is_reset_at_boot() else _("Saved on this computer only")
+        )
+        return dict.fromkeys(waiting, reason) | self.listing.problems
 
     @property
     def is_syncing(self) -> bool:

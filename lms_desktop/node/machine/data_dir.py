@@ -18,6 +18,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.node.errors import DirectoryLockedError, NetworkDirectoryError, RoamingProfileError
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.system import filesystem
+from lms_desktop.system.logs import LOG_FOLDER
 
 LOCK_FILE = "lock.db"
 BALLAST_FILE = "ballast"
@@ -92,6 +93,18 @@ def adjust_ballast(folder: Path) -> None:
             filesystem.remove(path)
         elif free > 10 * BALLAST_BYTES and not (path.exists() and path.stat().st_size == BALLAST_BYTES):
             path.write_bytes(os.urandom(BALLAST_BYTES))  # incompressible
+
+
+def create_data_dir(path: Path) -> None:
+    """Create a service's data directory if necessary, and on Windows replace the access that it inherited."""
+    path.mkdir(mode=0o755, exist_ok=True)
+    if os.name == "nt":
+        from lms_desktop.system.windows import acl
+
+        logs = path / LOG_FOLDER
+        logs.mkdir(exist_ok=True)
+        acl.restrict_folder(path)
+        acl.grant_read_to_users(logs)
 
 
 def restrict_permissions(path: Path) -> None:

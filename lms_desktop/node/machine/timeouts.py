@@ -82,6 +82,8 @@ class Timeouts:
     """Log entries between two snapshots. It must be the same on all storage nodes."""
     snapshot_delay_s: float = 1.0
     """Delay before a snapshot is written, so that a burst of entries causes only one."""
+    large_snapshot_bytes: int = 200_000_000
+    """A larger snapshot raises an alarm, whose message states this size."""
     snapshot_wait_s: float = 10.0
     """How long a guest waits for a majority of voters to sign a snapshot before it replays the log."""
 

@@ -45,6 +45,11 @@ def record_join(folder: Path, now_ms: int) -> None:
     )
 
 
+def has_joined(folder: Path) -> bool:
+    """Return whether the identity in the data directory is a guest's."""
+    return (folder / GUEST_FILE).exists()
+
+
 def read_join_time(folder: Path) -> int:
     """Return when the guest joined, in UTC milliseconds, or 0 if unknown."""
     try:

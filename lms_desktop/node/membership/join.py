@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lms_desktop.config import PROVISIONING_FILE, ConfigError, Provisioning, Seed
-from lms_desktop.errors import as_text, translatable
+from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import NodeConfigError, PeerError
@@ -46,6 +46,7 @@ class JoinCredentials:
     Attributes:
         machine: The machine that owns the keys, or 0 if they belong to a join token.
         epoch: The last known epoch. Like `epoch_id`, it is not checked for a join token.
+        expires: When a join token expires, in Unix milliseconds. 0 if unknown.
     """
 
     cluster_id: bytes
@@ -55,11 +56,13 @@ class JoinCredentials:
     machine: int = 0
     epoch: int = 0
     epoch_id: bytes = GENESIS_EPOCH_ID
+    expires: int = 0
 
     @classmethod
     def from_provisioning(cls, provisioning: Provisioning) -> "JoinCredentials":
         """Derive credentials from the join token in a provisioning file."""
-        return cls(provisioning.cluster_id, *derive_join_keys(provisioning.token), provisioning.seeds)
+        signing, curve = derive_join_keys(provisioning.token)
+        return cls(provisioning.cluster_id, signing, curve, provisioning.seeds, expires=provisioning.expires)
 
     @classmethod
     def from_cloned_identity(cls, cluster: ClusterInfo, identity: MachineIdentity) -> "JoinCredentials":
@@ -75,6 +78,12 @@ class JoinCredentials:
             cluster.epoch,
             cluster.epoch_id,
         )
+
+    def explain(self, error: PeerError, now_ms: int) -> Text:
+        """Say why joining failed. Peers ignore an expired token, which looks like a network fault."""
+        if error.is_unanswered and 0 < self.expires < now_ms:
+            return translatable("The provisioning file has expired, or this computer's clock is wrong.")
+        return as_text(error)
 
 
 class JoinServer:

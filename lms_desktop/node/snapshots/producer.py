@@ -27,7 +27,7 @@ from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import LocalMachine, load_cluster_info
 from lms_desktop.node.transport.peer_transport import Sender
-from lms_desktop.protocol.alarms import Capability
+from lms_desktop.protocol.alarms import Alarm, Capability
 from lms_desktop.protocol.consensus import Entry, EntryType, decode_configuration
 from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotManifest, SnapshotOffer
 from lms_desktop.school.audit.audit import Purge
@@ -140,6 +140,7 @@ class SnapshotProducer:
     def tick(self) -> None:
         """Delete obsolete files and start a snapshot that is due. Call once a second."""
         self._voters.tick()
+        self._host.alarms.set_if(self._is_large_for_guests(), Alarm.SNAPSHOTS_LARGE)
         if self._task is not None and not self._task.done():
             return
         if self._has_stale_files:
@@ -148,6 +149,11 @@ class SnapshotProducer:
             self._running = self._waiting
             self._waiting = None
             self._task = asyncio.create_task(self._produce(self._running))
+
+    def _is_large_for_guests(self) -> bool:
+        latest = self._manifests[-1].chunks if self._manifests else ()
+        is_large = sum(size for size, _ in latest) > self._host.timeouts.large_snapshot_bytes
+        return is_large and _takes_snapshots(self._ledger, self._host.machine)
 
     async def close(self) -> None:
         """Abandon any unfinished snapshot, and wait for its thread to release the database."""

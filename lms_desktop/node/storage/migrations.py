@@ -84,7 +84,8 @@ def too_new_error(db: sqlite3.Connection, path: Path) -> DataVersionError:
         translatable("This data needs a newer version of LMS Desktop"),
         location=str(path),
         hint=translatable(
-            "Nothing was changed. Install version {version} or later.", version=read_program(db)
+            "Nothing was changed. Install version {version} or later. On a frozen computer, thaw it first.",
+            version=read_program(db),
         ),
     )
 

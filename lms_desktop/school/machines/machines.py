@@ -87,7 +87,8 @@ class TokenRevoke(Command):
 class MachineJoin(Command):
     """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_message`.
 
-    A ``laptop`` leaves the building, so only an administrator can make it a storage node.
+    A ``laptop`` leaves the building, so only an administrator can make it a storage node. A frozen computer
+    joins in the same way.
     """
 
     info: MachineRegistration
@@ -570,6 +571,19 @@ _UNADDRESSED = {
     "hardware": bytes(32),
     "token": None,
 }
+
+
+@query
+def list_replaced_machines(db: Database) -> list[MachineIdentityRow]:
+    """Return the members whose computer has since joined again, with the same hardware and name."""
+    sql = """
+        SELECT m.machine, m.name, q.public AS signing_public, q.active
+        FROM school_machines m JOIN school_principals q ON q.number = m.machine
+        WHERE q.active AND m.room IS NULL AND m.machine NOT IN (
+            SELECT max(machine) FROM school_machines JOIN school_principals ON number = machine
+            WHERE active AND room IS NULL GROUP BY hardware, name)
+        ORDER BY m.machine"""
+    return fetch_rows(MachineIdentityRow, db.execute(sql))
 
 
 @query(remote=Remote(blank=_UNADDRESSED))

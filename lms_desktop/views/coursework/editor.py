@@ -43,7 +43,7 @@ from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, pos
 from lms_desktop.views.coursework.forms import AudienceForm, DetailsForm
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
 from lms_desktop.views.grade_changes.preview import confirm_edits, confirm_new_maximum
-from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.autosave import FormAutosave, unsaved_changes_text
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import (
     Card,
@@ -248,7 +248,7 @@ class CourseworkEditor(QWidget):
         relabel(self.submit_button, text.replace("&", ""))  # The tabs have taken the mnemonics.
         self._save_draft.setVisible(not (self.work.row or is_scheduled))
         self._discard.setVisible(has_changes)
-        self._status.setText(_("Unsaved changes are kept on this computer only") if has_changes else "")
+        self._status.setText(unsaved_changes_text() if has_changes else "")
         set_visible(self, has_changes or self.tabs.currentIndex() in EDIT_TABS)
 
     def show_error(self, error: Exception) -> bool:

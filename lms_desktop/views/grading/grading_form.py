@@ -20,6 +20,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.grading.rubric_text import describe_adjustment
+from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.grading_status import release_badge
@@ -439,7 +440,11 @@ class GradingForm(QWidget):
         if released:
             text = _("Released. The student sees changes after you update the grade.")
         elif self.is_dirty or self.value() != stored:
-            text = _("Draft saved on this computer. Hidden from the student until released.")
+            text = (
+                _("Draft not synced yet. Hidden from the student until released.")
+                if is_reset_at_boot()
+                else _("Draft saved on this computer. Hidden from the student until released.")
+            )
         elif written is not None:
             text = _("Draft synced. Hidden from the student until released.")
         else:

@@ -95,7 +95,10 @@ class ProvisioningDialog(Dialog):
                 "at every start. Its old entry expires within a day. Guests are never used for storage."
             )
             if guests
-            else _("Use the same file on each computer. Delete it once they have all joined.")
+            else _(
+                "Use the same file on each computer, including frozen ones that keep their data on an "
+                "unfrozen volume. Delete it once they have all joined."
+            )
         )
         self._show_trust_warning()
 

@@ -182,6 +182,8 @@ class MachinesPage(Page):
         self._outdated = Banner("", "accent", self._upgrade_button)
         self._stopped = Banner("", "warning")
         self._guest_expiry = Banner("", "warning")
+        self._snapshots = Banner("", "warning")
+        self._replaced = Banner("", "warning")
         self._keep_storage_button = button(
             _("&Confirm"),
             "machines.keep_storage",
@@ -209,6 +211,8 @@ class MachinesPage(Page):
             self._stopped,
             self._outdated,
             self._guest_expiry,
+            self._snapshots,
+            self._replaced,
             self._storage_notice,
         )
 
@@ -373,6 +377,8 @@ class MachinesPage(Page):
         self._storage_warning.set_message(api.format_storage_warning(others), "warning")
         self._clock.set_message(overview.clock_warning, "warning")
         self._guest_expiry.set_message(overview.guest_warning, "warning")
+        self._snapshots.set_message(overview.snapshot_warning, "warning")
+        self._replaced.set_message(overview.replacement_warning, "warning")
         self._storage_notice.set_message(overview.storage_notice if self._is_administrator else "")
         self._divergence.set_message(_format_divergence(overview), "danger")
         self._tutor.set_message(_format_tutor_problems(overview), "warning")

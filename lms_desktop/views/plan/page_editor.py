@@ -21,7 +21,7 @@ from lms_desktop.school.courses.materials import Material, MaterialRow
 from lms_desktop.views.courses.material_dialogs import SolutionsField, save_material
 from lms_desktop.views.courses.publishing import Publisher, notify_changed_meanwhile
 from lms_desktop.views.editor.editor import ContentEditor
-from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.autosave import FormAutosave, unsaved_changes_text
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     ScrollPage,
@@ -138,7 +138,7 @@ class PageEditor(Page):
     def _update_bar(self) -> None:
         has_changes = self._autosave.has_changes
         relabel(self._cancel, _("Discard changes") if has_changes else _("Cancel"))
-        self._status.setText(_("Unsaved changes are kept on this computer only") if has_changes else "")
+        self._status.setText(unsaved_changes_text() if has_changes else "")
 
     def _discard(self) -> None:
         context = self.context

@@ -30,6 +30,8 @@ from shiboken6 import isValid
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.local_autosaves import SavedForm, SavedText
+from lms_desktop.client.user_folder import with_restart_warning
+from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, label, relabel, reserve_space
@@ -410,15 +412,25 @@ def _save_soon(context: PageContext, name: str, autosave: SavedText | SavedForm 
 
 
 def _announce_saved(context: PageContext) -> None:
-    context.messages.info(_("Your changes are kept on this computer. Reopen the form here to continue."))
+    context.messages.info(
+        with_restart_warning(_("Your changes are kept on this computer. Reopen the form here to continue."))
+    )
 
 
 def autosave_notice(*, is_hidden: bool = True) -> QWidget:
     """Return the label that says that an autosave does not follow the user to another computer."""
-    notice = reserve_space(label(_("Autosaved on this computer"), "small"))
+    text = _("Autosaved until restart") if is_reset_at_boot() else _("Autosaved on this computer")
+    notice = reserve_space(label(text, "small"))
     if is_hidden:
         notice.hide()
     return notice
+
+
+def unsaved_changes_text() -> str:
+    """Return an editor's status while its changes exist only in a local autosave."""
+    if is_reset_at_boot():
+        return _("Unsaved changes are lost if this computer restarts")
+    return _("Unsaved changes are kept on this computer only")
 
 
 def _show_notice(notice: QWidget, has_autosave: bool) -> None:

@@ -18,6 +18,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.working_copies import EditedFile
 from lms_desktop.client.workspaces.workspace import Workspace
+from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -102,6 +103,11 @@ class ReminderDialog(Dialog):
             self.add(label(_next_step(context.session), wrap=True))
         if pending.is_synced:
             self.add(label(_("Saved. You can continue on any computer."), wrap=True))
+        elif is_reset_at_boot():
+            text = _(
+                "This computer is reset when it restarts. Submit your work or save a copy elsewhere first."
+            )
+            self.add(label(text, wrap=True))
         else:
             self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))
         if pending.assignments:
@@ -148,7 +154,10 @@ class EditedFilesDialog(Dialog):
             ),
         )
         self._late_notice = Banner()
-        text = _("Files that you edit in another program stay on this computer until you delete them.")
+        if is_reset_at_boot():
+            text = _("Files that you edit in another program are deleted when this computer restarts.")
+        else:
+            text = _("Files that you edit in another program stay on this computer until you delete them.")
         self.add(label(f"{text} {_next_step(context.session)}", wrap=True))
         self.add(self._late_notice, self.list, hbox(self._open, self._save, self._delete, None, self._accept))
         self._show(files)

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Coroutine
 from typing import Any
 
+from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import EmptyState, button, named
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -47,5 +48,6 @@ def create_saving_view(saves: PendingSaves) -> EmptyState:
         "Please wait while it is saved on this computer. If you leave now, it will not be submitted until "
         "you sign in here again, and the file must still be in the same location."
     )
+    message = with_restart_warning(message)
     leave_button = button(_("&Leave now"), "saving.leave", on_click=saves.cancel)
     return named(EmptyState("clock", title, message, leave_button), "saving", f"{title}. {message}")

@@ -15,6 +15,8 @@ from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
+from lms_desktop.client.user_folder import with_restart_warning
+from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, NodeStatus, OfflineFiles, OutboxItem
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
@@ -155,7 +157,9 @@ def pending_items_hint(items: Sequence[PendingItem]) -> str:
         )
     if not all(item.since_ms for item in items):
         lines.append(
-            _(
+            _("Unsaved submissions are lost if this computer restarts.")
+            if is_reset_at_boot()
+            else _(
                 "Unsaved submissions resume the next time you sign in on this computer. Do not move or "
                 "delete their files."
             )
@@ -243,7 +247,7 @@ async def _local_work_text(session: Session) -> str:
     edited = await asyncio.to_thread(working_copies.list_edited_files, session)
     if names := [file.name for file in edited if file.needs_reminder]:
         text = _("Only on this computer: {names}. See “Edited files” in the menu under your name.")
-        lines.append(text.format(names=summarize_names(names)))
+        lines.append(with_restart_warning(text.format(names=summarize_names(names))))
     return "\n".join(lines)
 
 

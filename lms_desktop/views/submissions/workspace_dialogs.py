@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
+from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.client.workspaces.storage import list_changes
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _
@@ -36,7 +37,7 @@ class WorkspaceFilesDialog(Dialog):
             statuses[name or "."] = _("Excluded: {kind}").format(kind=kind)
         self.table.set_rows(list(statuses.items()))
         self.table.setMinimumHeight(240)
-        limit = _("Up to {size} is synced. Other files stay on this computer.")
+        limit = with_restart_warning(_("Up to {size} is synced. Other files stay on this computer."))
         self.add(
             label(limit.format(size=format_size(workspace.row.content.max_bytes)), wrap=True),
             self.table,

@@ -20,6 +20,7 @@ from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.temp_files import write_temp_file
+from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.documents.office.conversion import convert_document, needs_conversion
 from lms_desktop.file_types import FileType
 from lms_desktop.i18n import _
@@ -155,7 +156,9 @@ class FileActions:
             self._context.messages.info(_("Opening {name} ...").format(name=name))
             async for path, content in siblings.contents:
                 await asyncio.to_thread(working_copies.add_file, folder, path, content)
-        notice = _("Opening {name} in another program. Changes you save stay on this computer.")
+        notice = with_restart_warning(
+            _("Opening {name} in another program. Changes you save stay on this computer.")
+        )
         await self._launch(folder / name, "" if edited else notice)
 
     async def _launch(self, path: Path, notice: str) -> None:

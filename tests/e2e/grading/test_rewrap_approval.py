@@ -13,6 +13,8 @@ from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.client.tutor import tutor
+from lms_desktop.client.tutor.conversations import load_conversation
 from lms_desktop.school.courses.courses import Course
 from tests.client import pdfs
 from tests.e2e.lab import read_single_file, submit_file, temporary_classroom
@@ -24,6 +26,9 @@ def test_reinvitation_by_outside_instructor_requires_staff_approval(tmp_path: Pa
         async with temporary_classroom(tmp_path) as classroom:
             machine, mia, file = classroom.school.nodes[0], classroom.students[0], pdfs.sample(tmp_path)
             await submit_file(mia, classroom.assignment, file)
+            conversation = tutor.new_conversation_id()
+            async for _ in tutor.ask(mia, course=classroom.course, conversation=conversation, text="Why?"):
+                pass
             invitation = await people.add_person(
                 classroom.admin, person=NewPerson("nora", "Nora Lind", Role.INSTRUCTOR)
             )
@@ -61,6 +66,7 @@ def test_reinvitation_by_outside_instructor_requires_staff_approval(tmp_path: Pa
             version = (await load_assignment_details(hijacked, assignment=classroom.assignment)).versions[0]
             data = await read_single_file(await submit.open_own_submission(hijacked, version=version))
             assert data == file.read_bytes()
+            assert (await load_conversation(hijacked, conversation=conversation)).first_question == "Why?"
 
             row = next(
                 item for item in await people.list_accounts(outsider) if item.person == mia.person.number

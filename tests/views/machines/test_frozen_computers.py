@@ -1,0 +1,69 @@
+"""What users and IT are told on and about frozen computers."""
+
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from msgspec import structs
+from PySide6.QtWidgets import QLabel
+
+from lms_desktop.app import EmbeddedNode
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.config import PROVISIONING_FILE, machine_data_dir
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.school.machines.machines import MachineIdentityRow
+from lms_desktop.views.screen.autosave import autosave_notice
+from lms_desktop.views.shell.local_work import ReminderDialog, Reminders
+from tests.views.runner import Runner
+
+
+def test_app_reports_a_missing_volume_and_starts_no_node(
+    run: Runner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("LMS_DESKTOP_DATA", raising=False)
+    monkeypatch.setenv("LMS_DESKTOP_UNFROZEN_VOLUME", str(tmp_path))
+    reasons: list[str] = []
+    with closing(NodeClient(machine_data_dir())) as link:
+        link.start()
+        node = EmbeddedNode(machine_data_dir(), link)
+        node.failed.connect(reasons.append)
+        node.find_or_start()
+        run.until(lambda: reasons)
+        node.stop()
+    assert f"is not available ({tmp_path})" in reasons[0]
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("kind", ["frozen", "guest"])
+def test_screens_do_not_promise_to_keep_files_that_a_restart_deletes(
+    open_app, kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    page = open_app("A").sign_in("mia").page
+
+    def texts() -> str:
+        dialog = ReminderDialog(
+            page, page.context, Reminders({}, [], ["essay.odt"], True, [], False), "Leave"
+        )
+        return " ".join(label.text() for label in (*dialog.findChildren(QLabel), autosave_notice()))
+
+    assert "next time you sign in on this computer" in texts()
+    if kind == "frozen":
+        monkeypatch.setenv("LMS_DESKTOP_UNFROZEN_VOLUME", str(tmp_path))
+    else:
+        monkeypatch.setenv("LMS_DESKTOP_DATA", str(tmp_path))
+        (tmp_path / PROVISIONING_FILE).touch()
+    assert "next time you sign in on this computer" not in texts()
+    assert "reset when it restarts" in texts()
+    assert "Autosaved until restart" in texts()
+
+
+def test_computers_page_warns_of_large_snapshots_and_wiped_volumes(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.press("nav.machines")
+    overview = ines.freeze_page()._overview
+    storage = structs.replace(overview.machines[0], storage_alarms=(Alarm.SNAPSHOTS_LARGE,))
+    wiped = MachineIdentityRow(99, "PC-07", bytes(32), True)
+    ines.page.show_machines(replace(overview, machines=(storage,), replaced=(wiped,)))
+    ines.wait_for_text("more than 200 MB at every start")
+    ines.wait_for_text("joined again: PC-07.")
