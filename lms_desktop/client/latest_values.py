@@ -5,8 +5,9 @@ Both work without a quorum. Callers encrypt what they store, because any machine
 
 import asyncio
 import contextlib
+import dataclasses
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -24,8 +25,16 @@ from lms_desktop.protocol.latest_values import (
     ValueAck,
     ValueTimes,
 )
+from lms_desktop.school.audit.audit import list_last_erasures
+from lms_desktop.school.people.erasures import get_erasure_stamp
 from lms_desktop.school.people.people import list_signing_keys_of
-from lms_desktop.trust.latest_value import MAX_VALUE_BLOBS, MAX_VALUE_BYTES, LatestValue, ValueKey
+from lms_desktop.trust.latest_value import (
+    MAX_VALUE_BLOBS,
+    MAX_VALUE_BYTES,
+    QUARANTINE_PREFIX,
+    LatestValue,
+    ValueKey,
+)
 from lms_desktop.wire import WireError
 
 MAX_PAGES: Final = 128
@@ -47,6 +56,7 @@ class ValueWriter:
     attempt: int = 0
     counter: int = 0
     _log_time: int | None = None
+    _erasure_stamp: int = 0
 
     async def sign(self, ciphertext: bytes, blobs: Mapping[bytes, int] | None = None) -> LatestValue:
         """Sign the next version, for `put_value`.
@@ -63,6 +73,7 @@ class ValueWriter:
         if len(ciphertext) > MAX_VALUE_BYTES or len(blobs) > MAX_VALUE_BLOBS:
             raise InvalidInputError(_("Your work is too large to save."), hint=_("Remove some of it."))
         if self._log_time is None:
+            self._erasure_stamp = await erasure_stamp(session)
             self._log_time = (await session.status()).timestamp_ms
         self.counter += 1
         return LatestValue(
@@ -78,7 +89,14 @@ class ValueWriter:
             self.attempt,
             tuple(blobs),
             sum(blobs.values()),
+            self._erasure_stamp,
         ).sign(session.cluster_id, session.keys.signing)
+
+
+async def erasure_stamp(session: Session) -> int:
+    """Return the stamp for an autosave that is written now."""
+    (row,) = await session.query(get_erasure_stamp)
+    return row.stamp
 
 
 async def put_value(session: Session, value: LatestValue, *, wait_s: float = 3.0) -> ValueAck:
@@ -127,13 +145,18 @@ async def read_values(
 
 
 async def read_replicas(
-    session: Session, query: GetValues, *, thorough: bool
+    session: Session, query: GetValues, *, thorough: bool, with_quarantined: bool = False
 ) -> tuple[list[ReceivedValue], bool]:
-    """Like `read_values`, and also return whether a storage node answered. If none did, there may be more."""
+    """Like `read_values`, and also return whether a storage node answered. If none did, there may be more.
+
+    Args:
+        with_quarantined: Include the values that a replaced key signed and that no storage node had before
+            the reset. Their `LatestValue.is_quarantined` is set. Someone must confirm them before they count.
+    """
     copies: dict[bytes, list[tuple[bool, ValueTimes]]] = defaultdict(list)
 
-    async def read_replica(machine: int, is_storage_node: bool) -> bool:
-        request = query
+    async def read_replica(machine: int, is_storage_node: bool, topic: str) -> bool:
+        request = replace(query, topic=topic)
         timeout_s = session.link.timeouts.download_s if is_storage_node else None  # Others may stall.
         with contextlib.suppress(NodeRequestError, WireError):
             for _page in range(MAX_PAGES):
@@ -146,22 +169,59 @@ async def read_replicas(
                 request = replace(request, after=(last.subject, last.author, last.slot))
         return False
 
+    topics = [query.topic, QUARANTINE_PREFIX + query.topic] if with_quarantined else [query.topic]
     replicas = await session.link.call(ListValueReplicas(thorough))
-    answered = await asyncio.gather(*(read_replica(*replica) for replica in replicas))
+    answered = await asyncio.gather(
+        *(asyncio.gather(*(read_replica(*replica, topic) for topic in topics)) for replica in replicas)
+    )
     candidates = []
-    for raw in copies:
+    for raw, holders in copies.items():
         with contextlib.suppress(WireError):
             value = LatestValue.parse(raw)
             if (
-                value.topic == query.topic
+                value.topic in topics
                 and query.subject in (0, value.subject)
                 and query.author in (0, value.author)
             ):
-                candidates.append(value)
+                candidates.append(_combine_copies(value, holders))
+    values = _newest_values(await _trusted_values(session, candidates))
+    return [received for received in values if received.value.topic in topics], any(map(all, answered))
+
+
+async def _trusted_values(session: Session, candidates: list[ReceivedValue]) -> list[ReceivedValue]:
+    """Drop forged and erased values, and quarantine those of a replaced key that no storage node has."""
+    keys = await _signing_keys(session, {received.value.author for received in candidates})
+    erasures = {row.person: row for row in await session.query(list_last_erasures, tuple(keys))}
+    trusted = []
+
+    def check_each() -> None:
+        for received in candidates:
+            value = received.value
+            signer = next((key for key in keys[value.author] if value.verify(session.cluster_id, key)), None)
+            if signer is None or erasures[value.author].covers(value.log_time, value.erasure_stamp):
+                continue
+            if received.witnessed or signer == keys[value.author][0]:
+                trusted.append(received)
+            elif value.is_work:
+                with contextlib.suppress(WireError):
+                    trusted.append(dataclasses.replace(received, value=value.quarantined()))
+
+    await asyncio.to_thread(check_each)
+    return trusted
+
+
+def _newest_values(values: list[ReceivedValue]) -> list[ReceivedValue]:
+    """Keep the highest version of each key, unless it is quarantined and its own register is as new."""
     newest: dict[ValueKey, ReceivedValue] = {}
-    for value in sorted(await verified_values(session, candidates), key=lambda value: value.version):
-        newest[value.key] = _combine_copies(value, copies[value.raw])
-    return sorted(newest.values(), key=lambda received: received.value.version), any(answered)
+    for received in sorted(values, key=lambda received: (received.value.version, received.witnessed)):
+        newest[received.value.key] = received
+
+    def is_needed(value: LatestValue) -> bool:
+        own = newest.get(value.original().key)
+        return not value.is_quarantined or own is None or own.value.version < value.version
+
+    needed = [received for received in newest.values() if is_needed(received.value)]
+    return sorted(needed, key=lambda received: received.value.version)
 
 
 def _combine_copies(value: LatestValue, copies: list[tuple[bool, ValueTimes]]) -> ReceivedValue:
@@ -176,9 +236,7 @@ def _combine_copies(value: LatestValue, copies: list[tuple[bool, ValueTimes]]) -
 
 async def verified_values(session: Session, values: list[LatestValue]) -> list[LatestValue]:
     """Return the values that their authors signed, with a current key or one from before a reset."""
-    keys: dict[int, list[bytes]] = {value.author: [] for value in values}
-    for row in await session.query(list_signing_keys_of, tuple(keys)):
-        keys[row.person].append(row.signing)
+    keys = await _signing_keys(session, {value.author for value in values})
     return await asyncio.to_thread(
         lambda: [
             value
@@ -186,3 +244,11 @@ async def verified_values(session: Session, values: list[LatestValue]) -> list[L
             if any(value.verify(session.cluster_id, key) for key in keys[value.author])
         ]
     )
+
+
+async def _signing_keys(session: Session, people: Iterable[int]) -> dict[int, list[bytes]]:
+    """Return each person's public keys, starting with the current one."""
+    keys: dict[int, list[bytes]] = {person: [] for person in people}
+    for row in await session.query(list_signing_keys_of, tuple(keys)):
+        keys[row.person].insert(0, row.signing)
+    return keys

@@ -2,7 +2,8 @@
 
 The key is derived from the user's private encryption key and file names are keyed hashes, so a copy of the
 folder reveals neither names nor contents. Each name starts with an ID of the key, so autosaves from before
-a key reset are recognised and never overwritten.
+a key reset are recognised and never overwritten. An empty `.spare` file marks one that holds no unique work,
+so that it is not reported as lost then.
 
 The store also keeps other private state, such as pending uploads and receipts. Its folder, file extension and
 domain tags say "draft" because they are part of a released format.
@@ -15,7 +16,7 @@ import secrets
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Annotated, TypeVar, cast
+from typing import Annotated, Protocol, TypeVar, cast, runtime_checkable
 
 import msgspec
 from msgspec import Meta
@@ -30,6 +31,7 @@ from lms_desktop.wire import InvalidDataError, Number, Record, WireError, decode
 
 _KEY_TAG = domain_tag("draft-key")
 _NAME_TAG = domain_tag("draft-name")
+_SPARE_SUFFIX = ".spare"
 MAX_AUTOSAVE_BYTES = 4 << 20
 """Maximum ciphertext size. Fits the file list of the largest submission, including local paths."""
 MAX_AUTOSAVES = 10_000
@@ -60,6 +62,15 @@ class SavedForm(Record):
 
     fields: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)]
     bases: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)] = ()
+
+
+@runtime_checkable
+class _MayBeSpare(Protocol):
+    """An autosave that a key reset can sometimes make unreadable without losing any work."""
+
+    @property
+    def is_only_copy(self) -> bool:
+        """Whether it contains work that exists nowhere else."""
 
 
 class _AutosaveFile(Record):
@@ -207,11 +218,14 @@ class _AutosaveFiles:
         path = self._path(name)
         try:
             self._read_supported(path)  # never overwrite what cannot be read
+            if not _is_spare(autosave):
+                filesystem.remove(path.with_suffix(_SPARE_SUFFIX), missing_ok=True)
             if autosave is None:
                 filesystem.remove(path, missing_ok=True)
             else:
                 self._folder.mkdir(parents=True, exist_ok=True)
                 filesystem.write_atomically(path, ciphertext)
+                _mark_if_spare(path, autosave)
         except OSError as error:
             raise FileWriteError(
                 _("Your changes could not be autosaved: {strerror}.").format(
@@ -226,7 +240,9 @@ class _AutosaveFiles:
         try:
             if (autosave := self._read_supported(path)) is not None:
                 with contextlib.suppress(WireError):
-                    return decode(record_type, bytes(autosave.content), limit=MAX_AUTOSAVE_BYTES)
+                    content = decode(record_type, bytes(autosave.content), limit=MAX_AUTOSAVE_BYTES)
+                    _mark_if_spare(path, content)  # Version 0.1.0 did not.
+                    return content
                 self._set_aside(path)
         except OSError as error:
             raise self._read_error(error) from error
@@ -245,7 +261,10 @@ class _AutosaveFiles:
         return names
 
     def find_earlier_keys(self) -> None:
-        key_ids = {path.name.partition("-")[0] for path in self._folder.glob("*.draft")} - {self._key_id}
+        unique = (
+            path for path in self._folder.glob("*.draft") if not path.with_suffix(_SPARE_SUFFIX).exists()
+        )
+        key_ids = {path.name.partition("-")[0] for path in unique} - {self._key_id}
         for marker in (self._folder / f"{key_id}.reported" for key_id in key_ids):
             if not marker.exists():
                 text = _("Text autosaved here before your passphrase was reset cannot be opened.")
@@ -291,3 +310,13 @@ class _AutosaveFiles:
             location=str(self._folder),
             hint=_("It has not been deleted. Close this page and try again in a moment."),
         )
+
+
+def _is_spare(autosave: object) -> bool:
+    return isinstance(autosave, _MayBeSpare) and not autosave.is_only_copy
+
+
+def _mark_if_spare(path: Path, autosave: Record) -> None:
+    if _is_spare(autosave):
+        with contextlib.suppress(OSError):  # at worst, a needless warning after a key reset
+            path.with_suffix(_SPARE_SUFFIX).touch()

@@ -2,6 +2,7 @@
 
 Each value carries its own wrapped key, so saving needs no quorum. Only its author can sign a value, so staff
 cannot rewrap one after a passphrase reset. They hand its key to the student in a `RestoredKeys` record.
+A save that reaches the storage nodes only after the reset is quarantined until the student confirms it.
 """
 
 import contextlib
@@ -14,23 +15,25 @@ from msgspec.structs import astuple
 
 from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_replicas, read_values
+from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_replicas
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.latest_values import GetValues
-from lms_desktop.school.audit.audit import list_erasures
+from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.workspaces.workspaces import MAX_RESTORED_KEYS, RestoredKeys
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
-from lms_desktop.trust.latest_value import MAX_TTL_S, MAX_VALUE_BYTES, LatestValue
+from lms_desktop.trust.latest_value import KEEP_TTL_S, MAX_VALUE_BYTES, LatestValue
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
 WORKSPACE_TOPIC: Final = "workspace"
 TYPED_ANSWER_TOPIC: Final = "typed-answer"
-_RELEASED_SLOT_TTL_S: Final = 86_400
+_RELEASED_SLOT_TTL_S: Final = 30 * 86_400
+"""Outlasts the workstations' spare copies, which would otherwise fill the slot again."""
+_EMPTY_TTL_S: Final = KEEP_TTL_S - 86_400
 
 V = TypeVar("V", bound=ItemPlaintext)
 
@@ -70,27 +73,32 @@ class AutosaveSlot:
             self._signed = None
 
     async def save(
-        self, row: AssignmentRow, content: ItemPlaintext, wait_s: float, blobs: dict[bytes, int] | None = None
+        self,
+        row: AssignmentRow,
+        content: ItemPlaintext,
+        wait_s: float,
+        blobs: dict[bytes, int] | None = None,
+        *,
+        is_empty: bool = False,
     ) -> bool:
-        """Store `content`, and return whether it became durable within `wait_s`. Raises like `put_value`."""
-        session = self._session
+        """Store `content`, and return whether it became durable within `wait_s`. Raises like `put_value`.
 
-        def writer(slot: bytes, counter: int, ttl_s: int) -> ValueWriter:
-            return ValueWriter(
+        Args:
+            is_empty: It contains no work, so it may expire.
+        """
+        session = self._session
+        if self._signed is None or self._signed[0] is not content:
+            # Every other counter is left for a later sign-in to free exactly this version.
+            self._counter += 2
+            writer = ValueWriter(
                 session=session,
                 topic=content.TYPE,
                 subject=row.assignment,
-                ttl_s=ttl_s,
-                slot=slot,
-                counter=counter,
+                ttl_s=_EMPTY_TTL_S if is_empty else KEEP_TTL_S,
+                slot=self._slot,
+                counter=self._counter,
             )
-
-        if self._signed is None or self._signed[0] is not content:
-            self._counter += (
-                2  # Every other counter is left for a later sign-in to free exactly this version.
-            )
-            ciphertext = await encrypt_value(session, row, content)
-            self._signed = content, await writer(self._slot, self._counter, MAX_TTL_S).sign(ciphertext, blobs)
+            self._signed = content, await writer.sign(await encrypt_value(session, row, content), blobs)
         try:
             if not (await put_value(session, self._signed[1], wait_s=wait_s)).durable:
                 return False
@@ -98,11 +106,23 @@ class AutosaveSlot:
             if error.code != "superseded":  # It was freed, which means that a successor is durable.
                 raise
         while self._merged:
-            old = self._merged.pop()
-            with contextlib.suppress(NodeRequestError):  # That computer has saved again.
-                release = await writer(old.slot, old.counter, _RELEASED_SLOT_TTL_S).sign(b"")
-                await put_value(session, release, wait_s=0)
+            await release_slot(session, self._merged.pop())
         return True
+
+
+async def release_slot(session: Session, value: LatestValue) -> None:
+    """Replace exactly this version of one of the user's values with a tombstone. A later one stays."""
+    writer = ValueWriter(
+        session=session,
+        topic=value.topic,
+        subject=value.subject,
+        ttl_s=_RELEASED_SLOT_TTL_S,
+        slot=value.slot,
+        takeover=value.takeover,
+        counter=value.counter,
+    )
+    with contextlib.suppress(NodeRequestError, WireError):  # That computer has saved again.
+        await put_value(session, await writer.sign(b""), wait_s=0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,11 +130,13 @@ class SavedValues(Generic[V]):
     """The result of `read_saved`.
 
     Attributes:
+        quarantined: Saves that a replaced key signed, and that count only once their student confirms them.
         unreadable: The students who have a value that the user cannot decrypt.
         is_complete: A storage node answered.
     """
 
     values: list[tuple[ReceivedValue, V]]
+    quarantined: list[tuple[ReceivedValue, V]]
     unreadable: set[int]
     is_complete: bool
 
@@ -129,10 +151,10 @@ class SavedValues(Generic[V]):
         return "" if self.is_complete else _("Work that you saved earlier may be on computers that are off.")
 
 
-async def own_erasure_time(session: Session) -> int:
-    """Return when the user's content was last erased, in Unix ms, or 0. Local copies must not undo it."""
-    erasures = await session.query(list_erasures)
-    return max((row.timestamp for row in erasures if row.person == session.person.number), default=0)
+async def own_erasure(session: Session) -> LastErasureRow:
+    """Return the latest erasure of the user's content. Local copies must not undo it."""
+    (erasure,) = await session.query(list_last_erasures, (session.person.number,))
+    return erasure
 
 
 def unreadable_work_text(session: Session) -> str:
@@ -150,8 +172,9 @@ async def read_saved(
 ) -> SavedValues[V]:
     """Read and decrypt the values of one student, or of all. See `read_values`."""
     query = GetValues(kind.TYPE, row.assignment, student)
-    values, is_complete = await read_replicas(session, query, thorough=thorough)
-    saved: SavedValues[V] = SavedValues([], set(), is_complete)
+    is_work = kind.TYPE in (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC)
+    values, is_complete = await read_replicas(session, query, thorough=thorough, with_quarantined=is_work)
+    saved: SavedValues[V] = SavedValues([], [], set(), is_complete)
     for received in values:
         value = received.value
         if value.ciphertext:  # A freed slot has none.
@@ -161,7 +184,8 @@ async def read_saved(
                 plaintext = decrypt_item(
                     await _unwrap(session, row.course, value, item), item.ciphertext, context
                 )
-                saved.values.append((received, decode(kind, plaintext, limit=MAX_VALUE_BYTES)))
+                target = saved.quarantined if value.is_quarantined else saved.values
+                target.append((received, decode(kind, plaintext, limit=MAX_VALUE_BYTES)))
             except (InvalidDataError, CannotDecryptError) as error:
                 if isinstance(error, WireError):
                     await session.decryptor.require_current_app()
@@ -180,7 +204,7 @@ async def _unwrap(session: Session, course: int, value: LatestValue, item: _Encr
     else:
         wrapped = item.staff
         reader = await session.decryptor.course_key(course, wrapped.key, item.group)
-    context = _context(value.topic, course, value.subject, value.author)
+    context = _context(value.original().topic, course, value.subject, value.author)
     return unwrap_item_key(wrapped.ciphertext, reader, item.commitment, context)
 
 
@@ -199,7 +223,9 @@ async def find_keys_to_restore(session: Session, course: int, student: int, key:
     """
     keys = {}
     for topic in (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC):
-        for received in await read_values(session, topic, 0, author=student, thorough=False):
+        query = GetValues(topic, 0, student)
+        values, _is_complete = await read_replicas(session, query, thorough=False, with_quarantined=True)
+        for received in values:
             with contextlib.suppress(InvalidDataError, CannotDecryptError):  # freed, or of another course
                 item = decode(_EncryptedValue, received.value.ciphertext, limit=MAX_VALUE_BYTES)
                 if item.student is not None and item.student.key < key:

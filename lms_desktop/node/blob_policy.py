@@ -6,6 +6,7 @@ from typing import Final
 
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import Allowance, RequiredBlobs
+from lms_desktop.node.blobs.store import GC_GRACE_PERIOD_S
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school.courses.materials import current_file_sizes, material_blob_sizes, material_manifests
@@ -97,8 +98,12 @@ class BlobPolicy:
         return in_transit.union(*self.eviction_classes())
 
     def gc_roots(self) -> set[bytes] | None:
-        """Like `referenced`, but None unless `is_settled`: a partly rebuilt ledger lacks references."""
-        return self.referenced() if self.is_settled() else None
+        """Like `referenced`, but None while garbage cannot be recognised.
+
+        A partly rebuilt ledger lacks references, and a jump of the clock makes every blob look old.
+        """
+        is_steady = self._host.retention.is_steady_for(GC_GRACE_PERIOD_S * 1000)
+        return self.referenced() if is_steady and self.is_settled() else None
 
     def pinned(self) -> set[bytes] | None:
         """Return the blobs that are never evicted, or None if that is not known yet."""

@@ -211,7 +211,12 @@ class ClusterMember:
 
     def _open_outbox(self) -> Outbox:
         options = self._options
-        outbox = Outbox.open(self._local_machine.folder, now_ms=options.clock.utc_ms, trace=options.trace)
+        outbox = Outbox.open(
+            self._local_machine.folder,
+            now_ms=options.clock.utc_ms,
+            is_steady_for=self.host.retention.is_steady_for,
+            trace=options.trace,
+        )
         if outbox.quarantined is not None:
             self.host.alarms.set(Alarm.OUTBOX_CORRUPT, file=outbox.quarantined.name)
         return outbox
@@ -388,6 +393,7 @@ class ClusterMember:
         self._ticker = asyncio.get_running_loop().call_later(
             seconds_to_next_tick(GOSSIP_INTERVAL_S), self._tick
         )
+        self.host.retention.tick()
         for tick in self._tick_callbacks:
             tick()
         self._leaderless_ticks = self._leaderless_ticks + 1 if self.host.leader is None else 0

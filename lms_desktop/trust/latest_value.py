@@ -3,14 +3,19 @@
 from typing import Annotated, Final
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.trust.primitives import domain_tag
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Count, Hash, Number
+from lms_desktop.wire import Count, Hash, Number, Since, encode
 
 MAX_VALUE_BYTES: Final = 768 * 1024
 MAX_VALUE_BLOBS: Final = 2_048
 MAX_TTL_S: Final = 60 * 86_400
+KEEP_TTL_S: Final = MAX_TTL_S
+"""Declares a value to be work, which is kept until it is replaced. Only version 0.1.0 lets it expire."""
+QUARANTINE_PREFIX: Final = "?"
+"""Starts the topic of a value that arrived after its author's key was replaced. See `quarantined`."""
 
 Topic = Annotated[str, Meta(min_length=1, max_length=32)]
 Slot = Annotated[bytes, Meta(max_length=32)]
@@ -30,10 +35,11 @@ class LatestValue(SignedRecord):
         counter: Increases with each save within a takeover.
         log_time: The timestamp of a log entry that the author had seen. Any later erasure of the author's
             data covers this value.
-        ttl_s: How long the value is kept after it was written.
+        ttl_s: How long the value is kept after it was written, or `KEEP_TTL_S`.
         attempt: The value does not expire until this quiz attempt is submitted. 0 for none.
         blobs: The manifests of files that are replicated and retained with the value.
         blob_bytes: Their total stored size.
+        erasure_stamp: Like `log_time`, but a log index, which wrong clocks do not affect.
     """
 
     TAG = domain_tag("latest-value")
@@ -51,6 +57,7 @@ class LatestValue(SignedRecord):
     attempt: Count = 0
     blobs: Annotated[tuple[Hash, ...], Meta(max_length=MAX_VALUE_BLOBS)] = ()
     blob_bytes: Annotated[int, Meta(ge=0, le=1 << 40)] = 0
+    erasure_stamp: Annotated[Count, Since(2)] = 0
 
     @property
     def key(self) -> ValueKey:
@@ -61,3 +68,35 @@ class LatestValue(SignedRecord):
     def version(self) -> tuple[int, int]:
         """Orders the values of one key. Clocks play no part."""
         return self.takeover, self.counter
+
+    @property
+    def is_work(self) -> bool:
+        """Whether it belongs to a quiz attempt or is declared to be work."""
+        return bool(self.attempt) or self.ttl_s == KEEP_TTL_S
+
+    @property
+    def is_quarantined(self) -> bool:
+        """Whether it is in a register for values from `quarantined`."""
+        return self.topic.startswith(QUARANTINE_PREFIX)
+
+    def quarantined(self) -> "LatestValue":
+        """Return a copy in a separate register, where it replaces nothing that its author is known to own.
+
+        The copy keeps the signature. Raises `WireError` if the topic is too long for the prefix.
+        """
+        return self._with_topic(QUARANTINE_PREFIX + self.topic.removeprefix(QUARANTINE_PREFIX))
+
+    def original(self) -> "LatestValue":
+        """Undo `quarantined`."""
+        if self.is_quarantined and self.topic != QUARANTINE_PREFIX:
+            return self._with_topic(self.topic.removeprefix(QUARANTINE_PREFIX))
+        return self
+
+    def verify(self, scope: bytes, public: bytes) -> bool:
+        """Return whether the key signed this value or its `original`."""
+        if super().verify(scope, public):
+            return True
+        return self.is_quarantined and SignedRecord.verify(self.original(), scope, public)
+
+    def _with_topic(self, topic: str) -> "LatestValue":
+        return self.parse(self.signature + encode(replace(self, topic=topic)))

@@ -14,9 +14,8 @@ import msgspec
 
 from lms_desktop.cli.node import parse_options
 from lms_desktop.node import node, service
-from lms_desktop.node.consensus.validation import TIME_SYNC_GRACE_MS
 from lms_desktop.node.machine import identity
-from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, TIME_SYNC_GRACE_MS, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.transport import local_server, peer_transport
 from lms_desktop.node.transport.sockets import RouterSocket
@@ -64,13 +63,15 @@ def set_clock(file: Path, ahead_ms: int) -> None:
     """Set how far ahead the clocks of the nodes with this `clock_file` are."""
     file.touch()
     with file.open("r+b") as shared:
-        shared.write(ahead_ms.to_bytes(8))
+        shared.write(ahead_ms.to_bytes(8, signed=True))
 
 
 def _shared_clock(file: Path) -> Clock:
     with file.open("rb") as shared:
         ahead = mmap.mmap(shared.fileno(), 0, access=mmap.ACCESS_READ)
-    return Clock(SYSTEM_CLOCK.monotonic_ms, lambda: SYSTEM_CLOCK.utc_ms() + int.from_bytes(ahead[:]))
+    return Clock(
+        SYSTEM_CLOCK.monotonic_ms, lambda: SYSTEM_CLOCK.utc_ms() + int.from_bytes(ahead[:], signed=True)
+    )
 
 
 def _fault_injector(trigger: Path) -> Callable[[str], None]:

@@ -217,11 +217,14 @@ def test_command_after_a_gap_is_rejected_or_expires(tmp_path: Path) -> None:
             await nodes.stop(number)
             outbox = Outbox.open(tmp_path / str(number))  # bypass the check on submission
             for command in following:
-                await outbox.save(
-                    Item(command, None, "keys", school.timestamp - GAP_TIMEOUT_MS - 1), lambda: True
-                )
+                await outbox.save(Item(command, None, "keys", 0), lambda: True)  # Its clock was behind.
             await outbox.close()
             node = nodes.start(number)
+            queues = node.work._dispatcher._queues.values()
+            await eventually(lambda: any(queue.gap_since_ms for queue in queues))
+            assert node.work.unsynced_count() == len(following)
+            for queue in queues:
+                queue.gap_since_ms = node.host.clock.monotonic_ms() - GAP_TIMEOUT_MS
             await eventually(lambda: {item.code for item in node.outbox.items.values()} == {Outcome.SEQ_GAP})
             assert node.work.unsynced_count() == 0
             await node.work._dispatcher.submit(lost.raw, None, "keys")

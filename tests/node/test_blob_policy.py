@@ -55,6 +55,9 @@ def test_garbage_is_collected_only_once_the_ledger_is_known_to_be_current(
             await eventually(lambda: len(passes) > 1)
             assert node.store.manifest(blob) == manifest
             nodes.start(4)
+            await eventually(node.work._policy.is_settled)
+            assert node.work._policy.gc_roots() is None, "the clock has not run for the grace period"
+            node.host.retention._jumped_ms -= GC_GRACE_PERIOD_S * 1000
             await eventually(lambda: node.store.manifest(blob) is None)
 
     asyncio.run(scenario())

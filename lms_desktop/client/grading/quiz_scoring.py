@@ -548,7 +548,7 @@ class QuizScorer:
     async def _commit_forks(self, quiz: QuizRow, histories: list[AttemptHistory]) -> None:
         """Try each fork once. One that is rejected, for example by a quota, must not hold back the class."""
         for history in histories:
-            forks = {version.save.value.signature for version in history.versions if not version.submission}
+            forks = {version.save.value.signature for version in history.versions if version.is_collectable}
             if history.error is None and not forks <= self._sent_forks:
                 with contextlib.suppress(CommandRejectedError, InvalidInputError):
                     await collect_attempts(self._session, quiz, [history])

@@ -62,7 +62,6 @@ from lms_desktop.school.records import (
 )
 from lms_desktop.school.schema import Command
 from lms_desktop.school.workspaces.workspaces import RestoredKeys
-from lms_desktop.trust.latest_value import MAX_TTL_S
 
 AUTOSAVE_RECHECK_S = 600
 """The computers that hold a re-invited student's autosaves may have been off at the last check."""
@@ -195,8 +194,7 @@ class Rewrapper:
     ) -> list[tuple[StaleStudentRow, list[DecryptedOverride]]]:
         """Return the students with items encrypted to old keys, each with their stale overrides."""
         by_student = _overrides_by_student(course, override_set)
-        # Autosaves from before an earlier reset have expired, even if its invitation was used late.
-        reset_since = await self._session.now_ms() - 2 * MAX_TTL_S * 1000
+        reset_since = 0  # Autosaves do not expire, so any reset may have left some.
         rows = await self._session.query(list_stale_students, course, tuple(by_student), reset_since)
         stale = []
         for row in rows:

@@ -41,7 +41,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.latest_values import ValueAck
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.deadlines import DAY, MINUTE
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.quizzes.quiz_records import MAX_CHECKPOINT_BYTES, AttemptCheckpoint
 from lms_desktop.school.quizzes.quizzes import (
@@ -92,6 +92,7 @@ class _ResumePoint:
     save: SignedAnswers | None
     heartbeat: tuple[ReceivedValue, AttemptPresence] | None
     blobs: frozenset[bytes]
+    has_quarantined: bool = False
 
 
 class QuizAttempt:
@@ -100,7 +101,8 @@ class QuizAttempt:
     Attributes:
         page: The position in `prompts` that the student is looking at.
         ack: How far the last save has been replicated, or None before the first.
-        is_autosave_missing: The attempt started earlier, but at most a checkpoint of it could be reached.
+        is_autosave_missing: The attempt started earlier, but at most a checkpoint of it could be reached,
+            or later answers are quarantined.
     """
 
     def __init__(
@@ -119,7 +121,7 @@ class QuizAttempt:
         self._key = point.key
         now = clock.now_ms()
         machine = (session.link.node and session.link.node.machine) or 0
-        self.is_autosave_missing = (
+        self.is_autosave_missing = point.has_quarantined or (
             now - self.row.started > INTERRUPTION_MS if point.save is None else point.save.is_only_in_log
         )
         self._answers = AttemptAnswers(machine, self.row.started, 0, self.row.number)
@@ -528,7 +530,7 @@ async def _read_earlier_answers(
         if row.number == number and row.attempt not in submitted
     }
     saves = await autosaves.read_autosaves(session, quiz, access) if access else {}
-    save = next(iter(autosaves.distinct_saves(chain(*saves.values()))), None)
+    save = _newest_confirmed(autosaves.distinct_saves(chain(*saves.values())))
     if save is not None or not submitted:
         return save
     versions = await session.query(list_submission_versions, quiz.assignment, session.person.number)
@@ -540,6 +542,20 @@ async def _read_earlier_answers(
     except ContentErasedError:
         return None
     return dataclasses.replace(save, answers=replace(save.answers, is_final=False))
+
+
+def _newest_confirmed(heads: Sequence[SignedAnswers]) -> SignedAnswers | None:
+    return next((head for head in heads if not head.is_quarantined), None)
+
+
+async def _resumed_time(session: Session, heartbeat: tuple[ReceivedValue, AttemptPresence] | None) -> int:
+    """Continue from the last heartbeat's time, unless a clock has been corrected since."""
+    if heartbeat is None:
+        return await cluster_time(session)
+    received, presence = heartbeat
+    continued = presence.time + received.age_ms
+    now = await session.now_ms()
+    return now if continued > now + DAY else continued
 
 
 async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> frozenset[bytes]:
@@ -596,14 +612,13 @@ async def resume_attempt(
         autosaves.read_autosaves(session, quiz, access),
         autosaves.read_presence(session, quiz, access, thorough=True),
     )
-    newest = next(iter(autosaves.distinct_saves(saves[row.attempt])), None)
-    newest = newest or await _read_earlier_answers(session, quiz, rows, row.number)
+    heads = autosaves.distinct_saves(saves[row.attempt])
+    newest = _newest_confirmed(heads) or await _read_earlier_answers(session, quiz, rows, row.number)
     heartbeat = heartbeats.get(row.attempt)
-    clock = AttemptClock(
-        heartbeat[1].time + heartbeat[0].age_ms if heartbeat else await cluster_time(session), monotonic
-    )
+    clock = AttemptClock(await _resumed_time(session, heartbeat), monotonic)
     await clock.sync(session)
-    point = _ResumePoint(row, key, newest, heartbeat, await _reachable_blobs(session, newest))
+    blobs = await _reachable_blobs(session, newest)
+    point = _ResumePoint(row, key, newest, heartbeat, blobs, any(head.is_quarantined for head in heads))
     return await _open_attempt(session, quiz, paper, point, clock)
 
 

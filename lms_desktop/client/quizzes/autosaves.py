@@ -16,9 +16,10 @@ from msgspec import Meta
 
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS
-from lms_desktop.client.latest_values import ReceivedValue, read_values, verified_values
+from lms_desktop.client.latest_values import ReceivedValue, read_replicas, read_values, verified_values
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
+from lms_desktop.protocol.latest_values import GetValues
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.schema import Timestamp
@@ -110,6 +111,7 @@ class SignedAnswers:
         checkpointed: When the log received it, or None.
         is_only_in_log: No reachable computer has it as an autosave, so later ones may be missing too.
         followed_age_ms: See `ReceivedValue`.
+        is_quarantined: A replaced key signed it, perhaps after the reset. It counts only if staff choose it.
     """
 
     value: LatestValue
@@ -119,6 +121,7 @@ class SignedAnswers:
     checkpointed: int | None = None
     is_only_in_log: bool = False
     followed_age_ms: int | None = None
+    is_quarantined: bool = False
 
     def covers(self, other: "SignedAnswers") -> bool:
         """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
@@ -147,13 +150,18 @@ def distinct_saves(
     """Return the saves that no newer or `known` one covers, newest first. More than one means a fork.
 
     A fork that only lacks answers comes last, such as that of a computer that could reach no autosave.
+    Quarantined saves follow all others, and cover none of them.
     """
     heads: list[SignedAnswers] = []
-    for save in sorted(saves, key=lambda save: save.value.version, reverse=True):
+    for save in sorted(saves, key=lambda save: (not save.is_quarantined, save.value.version), reverse=True):
         if not any(head.covers(save) for head in (*known, *heads)):
             heads.append(save)
-    answer_sets = [set(head.answers.responses) for head in heads]
-    return sorted(heads, key=lambda head: any(set(head.answers.responses) < other for other in answer_sets))
+    answer_sets = [set(head.answers.responses) for head in heads if not head.is_quarantined]
+
+    def rank(head: SignedAnswers) -> tuple[bool, bool]:
+        return head.is_quarantined, any(set(head.answers.responses) < other for other in answer_sets)
+
+    return sorted(heads, key=rank)
 
 
 async def read_autosaves(
@@ -161,7 +169,8 @@ async def read_autosaves(
 ) -> dict[int, list[SignedAnswers]]:
     """Return each attempt's reachable autosaves and checkpoints."""
     student = _only_student(attempts)
-    values = await read_values(session, AttemptAnswers.TOPIC, quiz.assignment, author=student)
+    query = GetValues(AttemptAnswers.TOPIC, quiz.assignment, student)
+    values, _is_complete = await read_replicas(session, query, thorough=True, with_quarantined=True)
     autosaved = {received.value.raw for received in values}
     checkpoints = []
     logged: dict[bytes, int] = {}
@@ -183,16 +192,17 @@ async def read_autosaves(
     saves = defaultdict(list)
     for received, answers in await _decrypt_all(session, values, attempts, AttemptAnswers):
         value = received.value
-        age_ms = received.age_ms if received.witnessed else None
+        age_ms = received.age_ms if received.witnessed and not value.is_quarantined else None
         saves[value.attempt].append(
             SignedAnswers(
-                value,
+                value.original(),
                 attempts[value.attempt].key,
                 answers,
                 age_ms,
                 logged.get(value.raw),
                 value.raw not in autosaved,
                 received.followed_age_ms,
+                value.is_quarantined,
             )
         )
     return {attempt: saves[attempt] for attempt in attempts}

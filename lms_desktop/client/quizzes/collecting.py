@@ -45,6 +45,11 @@ class AttemptVersion:
     is_late: bool
     is_displaced: bool = False
 
+    @property
+    def is_collectable(self) -> bool:
+        """Whether it is only an autosave, and may be committed without a person choosing it."""
+        return self.submission is None and not self.save.is_quarantined
+
 
 @dataclass(frozen=True, slots=True)
 class AttemptHistory:
@@ -240,7 +245,7 @@ async def collect_attempts(
         if attempt.row.attempt in queued or attempt.error is not None:
             continue
         versions = [
-            version for version in attempt.versions[:MAX_COLLECTED_VERSIONS] if not version.submission
+            version for version in attempt.versions[:MAX_COLLECTED_VERSIONS] if version.is_collectable
         ]
         for version in versions:
             items.append(await _collect(session, quiz, version))

@@ -11,15 +11,24 @@ from collections.abc import Callable, Iterable
 from typing import Annotated, Final
 
 from msgspec import Meta
+from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, FileWriteError
+from lms_desktop.client.latest_values import ReceivedValue, erasure_stamp
 from lms_desktop.client.session import Session
-from lms_desktop.client.synced_autosaves import TYPED_ANSWER_TOPIC, AutosaveSlot, own_erasure_time, read_saved
+from lms_desktop.client.synced_autosaves import (
+    TYPED_ANSWER_TOPIC,
+    AutosaveSlot,
+    own_erasure,
+    read_saved,
+    release_slot,
+)
+from lms_desktop.i18n import _
 from lms_desktop.school.encrypted_items import ItemPlaintext
 from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
-from lms_desktop.wire import Count, Record
+from lms_desktop.wire import Count, Record, Since
 
 SAVE_INTERVAL_S: Final = 0.5
 ACK_WAIT_S: Final = 1.0
@@ -71,6 +80,12 @@ class LocalAnswer(Record):
     answer: TypedAnswer
     is_synced: bool
     log_time: Timestamp
+    erasure_stamp: Annotated[Count, Since(2)] = 0
+
+    @property
+    def is_only_copy(self) -> bool:
+        """Whether a key reset would lose it."""
+        return not self.is_synced
 
 
 async def load_local_answers(session: Session) -> dict[int, LocalAnswer]:
@@ -87,6 +102,7 @@ class AnswerAutosave:
         synced_at: The `TypedAnswer.time` of the last version that was, or 0.
         is_delayed: The last attempt to sync failed. `error` gives the reason, if it is known.
         warning: Why earlier work may be missing from `answer`, or "". That work is never overwritten.
+        quarantined: Saves from before a passphrase reset that await `resolve_quarantined`.
         on_change: Called after a load or a sync.
     """
 
@@ -97,12 +113,13 @@ class AnswerAutosave:
         self.is_delayed = False
         self.error = self.warning = ""
         self.on_change: Callable[[], None] = lambda: None
+        self.quarantined: list[tuple[ReceivedValue, TypedAnswer]] = []
         self._session = session
         self._assignment = assignment
         self._name = f"{_AUTOSAVE_PREFIX}{assignment}"
         self._slot = AutosaveSlot(session)
         self._replica = secrets.randbits(52) + 1
-        self._log_time = self._ahead_ms = 0
+        self._log_time = self._erasure_stamp = self._ahead_ms = 0
         self._has_read_local = False
         self._lock = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
@@ -121,9 +138,34 @@ class AnswerAutosave:
                 self.warning = str(error)
                 self.on_change()
                 return
+            answers = saved.of(session.person.number)
+            merged = merge_answers([self.answer, *answers])
+            included = [pair for pair in saved.quarantined if merged.includes(pair[1])]
+            self.quarantined = [pair for pair in saved.quarantined if pair not in included]
             self.warning = saved.warning(session) or local_warning
-            self._merge(saved.of(session.person.number))
-            self._slot.supersede(received.value for received, _answer in saved.values)
+            if self.quarantined:
+                self.warning = _(
+                    "Text saved with your old passphrase arrived after the reset. "
+                    "It is not in your answer yet."
+                )
+            self._merge(answers)
+            self._slot.supersede(received.value for received, _answer in (*saved.values, *included))
+
+    async def resolve_quarantined(self, *, keep: bool) -> None:
+        """Add the `quarantined` texts below the answer, or delete them. They never replace anything."""
+        if keep:
+            texts = [answer.text for _received, answer in self.quarantined]
+            clocks = [dot for _received, answer in self.quarantined for dot in answer.clock]
+            added = [text for text in texts if text.strip() not in self.answer.text]
+            if not all(self.answer.text.strip() in text for text in added) or not added:
+                added.insert(0, self.answer.text)
+            self.edit(DIVIDER.join(filter(None, added)), self.answer.submitted)
+            clock = tuple(dict(sorted([*self.answer.clock, *clocks])).items())
+            self._set(replace(self.answer, clock=clock))
+        else:
+            for received, _answer in self.quarantined:
+                await release_slot(self._session, received.value)
+        await self.load()
 
     def edit(self, text: str, submitted: int = 0) -> None:
         """Replace the text, which is then saved in the background. See `TypedAnswer` for `submitted`."""
@@ -151,7 +193,7 @@ class AnswerAutosave:
             try:
                 row = await get_assignment(self._session, self._assignment)
                 answer = self.answer
-                self.is_delayed = not await self._slot.save(row, answer, wait_s)
+                self.is_delayed = not await self._slot.save(row, answer, wait_s, is_empty=not answer.text)
                 self.error = ""
                 if not self.is_delayed:
                     self.is_synced = answer is self.answer
@@ -186,6 +228,7 @@ class AnswerAutosave:
                 return str(error)
             self._has_read_local = True
             self._log_time = local.log_time if local else 0
+            self._erasure_stamp = local.erasure_stamp if local else 0
             self._merge([local.answer] if local else [])
             self._save_locally()
         return ""
@@ -194,16 +237,19 @@ class AnswerAutosave:
         """Keep the local copy from undoing an erasure, unless the student has edited it since signing in."""
         session = self._session
         status = await session.status()
-        erased = await own_erasure_time(session)
-        if 0 < self._log_time < erased and self._replica not in dict(self.answer.clock):
+        erasure = await own_erasure(session)
+        stamp = await erasure_stamp(session)
+        is_erased = self._log_time and erasure.covers(self._log_time, self._erasure_stamp)
+        if is_erased and self._replica not in dict(self.answer.clock):
             self.answer = TypedAnswer()
             self.is_synced = True
-        self._log_time = max(status.timestamp_ms, erased)
+        self._log_time = max(status.timestamp_ms, erasure.timestamp)
+        self._erasure_stamp = stamp
         self._ahead_ms = status.ahead_ms
         self._save_locally()
 
     def _merge(self, answers: Iterable[TypedAnswer]) -> None:
-        # Saving what was read renews its time to live, and encrypts it for the current keys.
+        # Saving what was read frees the other slots, and encrypts it for the current keys.
         if (merged := merge_answers([self.answer, *answers])) != self.answer:
             self._set(merged)
         self.on_change()
@@ -216,7 +262,7 @@ class AnswerAutosave:
 
     def _save_locally(self) -> None:
         if self._has_read_local:  # Otherwise it would be overwritten.
-            local = LocalAnswer(self.answer, self.is_synced, self._log_time)
+            local = LocalAnswer(self.answer, self.is_synced, self._log_time, self._erasure_stamp)
             self._session.local_autosaves.save_soon(
                 self._name, local if self.answer.text or not self.is_synced else None
             )

@@ -160,6 +160,11 @@ class _LocalMarks(Record):
 
     assignments: Numbers = ()
 
+    @property
+    def is_only_copy(self) -> bool:
+        """Never: it is not work."""
+        return False
+
 
 async def _load_local_marks(session: Session) -> tuple[int, ...]:
     await session.wait_for_keys()

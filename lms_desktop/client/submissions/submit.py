@@ -43,6 +43,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, RequiredFile
+from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
@@ -570,7 +571,9 @@ async def _record_upload(
     This is best effort: the node can store the submission even if the user's folder is full.
     """
     client_session = random_bytes(CLIENT_SESSION_BYTES)
-    queued_ms = await session.now_ms()
+    # After every earlier version, even if cluster time stands still because the clocks are behind.
+    versions = await session.query(list_submission_versions, assignment, session.person.number, ())
+    queued_ms = max([await session.now_ms(), *(_plausible_queue_time(row) + 1 for row in versions)])
     title = (await get_assignment(session, assignment)).content.title
     upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
     autosaves = session.local_autosaves
@@ -726,7 +729,12 @@ async def list_waiting_versions(session: Session, assignment: int) -> dict[Comma
 async def has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
     """Return whether the ledger has a version that the student queued at or after this cluster time."""
     rows = await session.query(list_submission_versions, assignment, session.person.number, ())
-    return any(row.queued_at >= queued_ms for row in rows)
+    return any(row.queued_at == queued_ms or _plausible_queue_time(row) >= queued_ms for row in rows)
+
+
+def _plausible_queue_time(row: SubmissionRow) -> int:
+    """A version cannot have been queued long after it arrived, whatever its computer's clock said."""
+    return min(row.queued_at, row.timestamp + MINUTE)
 
 
 def _replication_progress(item: OutboxItem, names: dict[int, str]) -> SubmissionProgress:

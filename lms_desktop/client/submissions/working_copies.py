@@ -3,6 +3,7 @@
     private/USER/NAME/          the plaintext files
     vault/USER/process          the app process in which the user is signed in
     vault/USER/NAME/owner       the user's X25519 public key
+    vault/USER/NAME/folder-key  the public half of `folder_key`, once it is the owner
     vault/USER/NAME/original    fingerprints of the files as the app wrote or replicated them
     vault/USER/NAME/exported    fingerprints of edits that were submitted or saved elsewhere
     vault/USER/NAME/copied      fingerprints of late saves that came from someone else's folder
@@ -18,6 +19,9 @@ it to the next person. It needs no secret key. `restore` puts the files back at 
 
 A *late save* arrives after sign-out, so its author is unknown. It goes to the owner's working copy NAME.late
 until they call `accept_late_save`, and whoever is signed in at the time gets a copy.
+
+A workspace is encrypted to a key of its own, which its synced state contains. Staff restore access to that
+state after a passphrase reset, and `adopt_earlier_folders` then recovers files such as `.git`.
 
 Every function blocks: call it in a thread.
 """
@@ -59,6 +63,7 @@ _LATE_SUFFIX = ".late"
 _FOLDER_REMAINS = "."
 """In `signed-out`: the folder has existed ever since. Other lines hash its files and the open names."""
 _FOLDER_TAG = domain_tag("working-copy")
+_FOLDER_KEY_TAG = domain_tag("working-copy-key")
 
 _lock = threading.RLock()
 log = logging.getLogger(__name__)
@@ -141,7 +146,7 @@ def protect(session: Session, folder: Path) -> None:
     with _lock, disk_errors(folder):
         session.private_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
         folder.mkdir(mode=0o700, exist_ok=True)
-        write_file(_vault(folder) / "owner", session.keys.encryption.public)
+        write_file(_vault(folder) / "owner", _owner_key(session.keys.encryption, folder).public)
         _claim(folder)
         _reopen(folder)
         _move_skeleton(_vault(folder) / "skeleton", folder)
@@ -186,6 +191,81 @@ def mark_stored(folder: Path, hashes: Mapping[str, bytes]) -> None:
         lines = "".join(f"{_fingerprint(name, sha256)}\n" for name, sha256 in hashes.items())
         write_file(_vault(folder) / "original", lines.encode())
         (_vault(folder) / "replicated").touch()
+
+
+def folder_key(user_key: EncryptionKey, folder: Path) -> EncryptionKey:
+    """Derive a key that opens only this working copy. It is the same on every computer."""
+    digest = folder.name.removesuffix(_LATE_SUFFIX).rpartition("-")[2]
+    return EncryptionKey(keyed_hash(user_key.seed, _FOLDER_KEY_TAG, digest.encode()))
+
+
+def use_folder_key(folder: Path, seed: bytes) -> None:
+    """Encrypt a working copy to its `folder_key` from now on. Call this once the key is stored elsewhere.
+
+    Raises:
+        FileWriteError: The disk cannot be written.
+    """
+    public = EncryptionKey(seed).public
+    with _lock, disk_errors(folder):
+        if public.hex() not in _recorded(folder, "folder-key"):
+            write_file(_vault(folder) / "folder-key", public.hex().encode())
+            write_file(_vault(folder) / "owner", public)
+
+
+def adopt_earlier_folders(session: Session, folder: Path, seeds: Iterable[bytes]) -> None:
+    """Move into a workspace what its folders from before a passphrase reset still contain.
+
+    Nothing is overwritten. What is in the way stays in the earlier folder, among the user's edited files.
+
+    Args:
+        seeds: The workspace's current and earlier `folder_key`.
+
+    Raises:
+        FileWriteError: A file could not be restored.
+    """
+    keys = {key.public.hex(): key for key in map(EncryptionKey, seeds)}
+    problems = _RestoreProblems()
+    with _lock, disk_errors(folder):
+        for marker in list(_vaults(session.private_dir).glob("*/folder-key")):
+            earlier = session.private_dir / marker.parent.name
+            for public in keys.keys() & _recorded(earlier, "folder-key") if earlier != folder else ():
+                _restore_vault(marker.parent, earlier, [keys[public], session.keys.encryption], problems)
+                if problems.failure is None:
+                    _move_files(earlier, folder)
+                    filesystem.remove(marker)
+        problems.raise_if_any()
+
+
+def _move_files(source: Path, target: Path) -> None:
+    """Move a working copy's edited files. Two tools' folders, such as Git repositories, are never mixed."""
+    documents = dict(_documents(source))
+    generated = documents.keys() - _own_work(documents)
+    taken = {name for name in documents if (target / name).exists()}
+    different = {
+        name for name in taken if _current_fingerprint(target, name) != _current_fingerprint(source, name)
+    }
+    blocked = {name.partition("/")[0] for name in different & generated}
+    original = _recorded(source, "original")
+    for name, path in documents.items():
+        if name in different - generated and _current_fingerprint(source, name) not in original:
+            continue
+        if name in generated and name.partition("/")[0] in blocked:
+            continue
+        if name in taken or _current_fingerprint(source, name) in original:
+            _remove(path)
+        else:
+            with contextlib.suppress(FileExistsError, NotADirectoryError):  # A file has its folder's name.
+                (target / name).parent.mkdir(parents=True, exist_ok=True)
+                filesystem.replace(path, target / name)
+    if not blocked:
+        _move_skeleton(_vault(source) / "skeleton", target)
+        _move_skeleton(source, target)
+
+
+def _owner_key(user_key: EncryptionKey, folder: Path) -> EncryptionKey:
+    """Return the key that a working copy is to be encrypted to."""
+    key = folder_key(user_key, folder)
+    return key if key.public.hex() in _recorded(folder, "folder-key") else user_key
 
 
 def list_edited_files(session: Session) -> list[EditedFile]:
@@ -310,7 +390,7 @@ def restore(session: Session) -> None:
 
     Raises:
         FileWriteError: A file could not be restored. It stays encrypted; the others are restored.
-            One that is damaged or from before a key reset is reported only once.
+            One that is damaged or that a key reset made unreadable is reported only once.
     """
     key = session.keys.encryption
     vaults = _vaults(session.private_dir)
@@ -319,7 +399,10 @@ def restore(session: Session) -> None:
         for owner in list(vaults.glob("*/owner")):
             _take_back(owner, session.private_dir / owner.parent.name, key, problems)
         for owner in list(vaults.glob("*/owner")):
-            _restore_vault(owner.parent, session.private_dir / owner.parent.name, key, problems)
+            folder = session.private_dir / owner.parent.name
+            awaits_adoption = _recorded(folder, "folder-key") and _owner_key(key, folder) is key
+            if not awaits_adoption:
+                _restore_vault(owner.parent, folder, [key, folder_key(key, folder)], problems)
         problems.raise_if_any()
 
 
@@ -349,7 +432,7 @@ def _take_back(owner: Path, folder: Path, key: EncryptionKey, problems: _Restore
     """Reopen a working copy for its owner's current key."""
     try:
         _claim(folder)
-        if filesystem.read(owner) != key.public:
+        if filesystem.read(owner) not in (key.public, folder_key(key, folder).public):
             problems.was_key_reset = True
             write_file(owner, key.public)
         _reopen(folder)
@@ -357,7 +440,9 @@ def _take_back(owner: Path, folder: Path, key: EncryptionKey, problems: _Restore
         problems.failure = error
 
 
-def _restore_vault(vault: Path, folder: Path, key: EncryptionKey, problems: _RestoreProblems) -> None:
+def _restore_vault(
+    vault: Path, folder: Path, keys: Sequence[EncryptionKey], problems: _RestoreProblems
+) -> None:
     files = sorted(vault.glob("*.enc"), reverse=True)  # the latest save first
     if not files or (vault / "signed-out").exists():
         return
@@ -368,7 +453,7 @@ def _restore_vault(vault: Path, folder: Path, key: EncryptionKey, problems: _Res
     reported = _recorded(folder, "unreadable")
     for encrypted in files:
         try:
-            _restore_file(encrypted, folder, key, original)
+            _restore_file(encrypted, folder, keys, original)
         except InvalidDataError:
             if encrypted.name not in reported:
                 problems.has_unreadable = True
@@ -588,12 +673,23 @@ def _encrypt(folder: Path, name: str, status: os.stat_result, target: Path) -> N
     filesystem.fsync_directory(vault)
 
 
-def _restore_file(encrypted: Path, folder: Path, key: EncryptionKey, original: Set[str]) -> None:
+def _decrypt(encrypted: Path, target: Path, keys: Sequence[EncryptionKey]) -> str:
+    """Decrypt a file with the first key that fits, and return its name. Raises `InvalidDataError`."""
+    try:
+        with encrypted.open("rb") as source, target.open("wb") as sink:
+            name = os.fsdecode(decrypt_file(keys[0], source, sink))
+            filesystem.fsync(sink)
+    except InvalidDataError:
+        if len(keys) == 1:
+            raise
+        return _decrypt(encrypted, target, keys[1:])
+    return name
+
+
+def _restore_file(encrypted: Path, folder: Path, keys: Sequence[EncryptionKey], original: Set[str]) -> None:
     partial = encrypted.with_name("partial")
     try:
-        with encrypted.open("rb") as source, partial.open("wb") as sink:
-            name = os.fsdecode(decrypt_file(key, source, sink))
-            filesystem.fsync(sink)
+        name = _decrypt(encrypted, partial, keys)
         path = folder / name
         if "\0" in name or folder.resolve() not in path.resolve().parents:  # anyone can encrypt to the owner
             log.warning("a planted file name escapes %s", folder.name)

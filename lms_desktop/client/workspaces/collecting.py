@@ -54,6 +54,9 @@ async def preview_collection(
         read_saved(session, grading_list.row, TypedAnswer, thorough=True),
     )
     now = await session.now_ms()
+    quarantined = {
+        received.value.author for received, _save in (*workspaces.quarantined, *answers.quarantined)
+    }
     result = []
     for row in rows:
         autosaves = workspaces.of(row.student)
@@ -61,7 +64,7 @@ async def preview_collection(
         history, has_unreadable = await storage.list_checkpoints(session, grading_list.row, row.student)
         has_unreadable |= row.student in workspaces.unreadable | answers.unreadable
         states, is_complete = await storage.find_new_states(session, autosaves, history, WorkspaceState())
-        state = _with_answer(await asyncio.to_thread(merge_all, states), answer)
+        state = _with_answer(await asyncio.to_thread(merge_all, states, now), answer)
         is_complete = is_complete and workspaces.is_complete
         files = files_to_submit(state.files, grading_list.row.content)
         if states or state.files or row.current_version:
@@ -71,6 +74,7 @@ async def preview_collection(
         notes = (
             (not reason and has_passed(row.due, now), _("Counts as late")),
             (has_unreadable, _("You cannot open some of the saved work")),
+            (row.student in quarantined, _("A save from before a passphrase reset awaits the student")),
             (not is_complete, _("Newer work is on a computer that is off")),
             (
                 any(not file.is_starter for file in set(state.files).difference(files)),

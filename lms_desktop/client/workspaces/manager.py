@@ -8,10 +8,11 @@ from typing import Final
 
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave, load_local_answers
 from lms_desktop.client.workspaces.presence import PresenceReporter
+from lms_desktop.client.workspaces.storage import release_checkpointed
 from lms_desktop.client.workspaces.workspace import (
     AUTOSAVE_PREFIX,
     LocalWorkspace,
@@ -78,6 +79,12 @@ class WorkspaceManager:
                 if not local.is_synced:
                     with contextlib.suppress(ClientError):
                         await self.typed_answer(assignment).load()
+
+    async def release_autosaves(self) -> None:
+        """Free the space of the student's old autosaves that the log has as well."""
+        if self._session.person.role is Role.STUDENT:
+            with contextlib.suppress(ClientError):
+                await release_checkpointed(self._session)
 
     async def accept_late_saves(self, files: Sequence[working_copies.EditedFile]) -> None:
         """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from lms_desktop.client.latest_values import ValueWriter, put_value
+from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
 from lms_desktop.client.records import load_records, save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
@@ -63,6 +63,7 @@ class PresenceReporter:
         self._session = workspace.session
         self._last: LessonPresence | None = None
         self._counter = 0
+        self._min_takeovers: dict[str, int] = {}  # by topic
         self._lock = asyncio.Lock()
         self.hand = 0
         self.tests: tuple[int, int] | None = None
@@ -105,13 +106,18 @@ class PresenceReporter:
     async def _put(self, content: ItemPlaintext, ttl_s: int) -> None:
         session = self._session
         row = self._workspace.row
+        if content.TYPE not in self._min_takeovers:  # The last report may come from a clock that was ahead.
+            earlier = await read_values(
+                session, content.TYPE, row.assignment, author=session.person.number, thorough=False
+            )
+            self._min_takeovers[content.TYPE] = max((each.value.takeover + 1 for each in earlier), default=0)
         self._counter += 1
         writer = ValueWriter(
             session=session,
             topic=content.TYPE,
             subject=row.assignment,
             ttl_s=ttl_s,
-            takeover=await session.now_ms(),
+            takeover=max(await session.now_ms(), self._min_takeovers[content.TYPE]),
             counter=self._counter,
         )
         await put_value(session, await writer.sign(await encrypt_value(session, row, content)), wait_s=0)

@@ -18,15 +18,18 @@ from lms_desktop.client.files.archives import PackedFile
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.synced_autosaves import WORKSPACE_TOPIC
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.encrypted_items import ItemPlaintext
+from lms_desktop.school.limits import MAX_TIMESTAMP
 from lms_desktop.school.schema import Timestamp
 from lms_desktop.school.workspaces.workspaces import Dot
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, FileEntry
-from lms_desktop.wire import Count, Hash, Record
+from lms_desktop.wire import Count, Hash, Record, Since
 
 CONFLICT_MARKER: Final = ".conflict-"
 MAX_FOLDERS: Final = 500
+MAX_FOLDER_KEYS: Final = 64
 
 
 class WorkspaceFile(Record):
@@ -60,6 +63,7 @@ class WorkspaceState(ItemPlaintext):
     """All files of a workspace after the save `dot`. `time` is that of the student's last change.
 
     `folders` are those that were empty when they were first seen, each with the dot of that save.
+    `folder_keys` open the files that are not synced, on the computers that have them. Each reset adds one.
     """
 
     TYPE = WORKSPACE_TOPIC
@@ -69,6 +73,18 @@ class WorkspaceState(ItemPlaintext):
     dot: Dot = (0, 0)
     time: Timestamp = 0
     folders: Annotated[tuple[tuple[str, Dot], ...], Meta(max_length=MAX_FOLDERS)] = ()
+    folder_keys: Annotated[tuple[Hash, ...], Meta(max_length=MAX_FOLDER_KEYS), Since(2)] = ()
+
+    def __repr__(self) -> str:
+        return f"WorkspaceState(dot={self.dot})"
+
+    def has_same_content(self, other: "WorkspaceState") -> bool:
+        """Return whether only the history of the two states differs."""
+        return (self.files, self.folders, self.folder_keys) == (other.files, other.folders, other.folder_keys)
+
+    def with_folder_keys(self, keys: Iterable[bytes]) -> "WorkspaceState":
+        """Return a copy that also has these keys."""
+        return replace(self, folder_keys=tuple(sorted({*self.folder_keys, *keys})[:MAX_FOLDER_KEYS]))
 
     @property
     def by_name(self) -> dict[str, WorkspaceFile]:
@@ -104,7 +120,7 @@ class WorkspaceState(ItemPlaintext):
         names = portable_paths([file.entry.name for file in ordered])
         renamed = tuple(_rename(file, name, dot) for file, name in zip(ordered, names, strict=True))
         clock = tuple(dict(sorted([*self.clock, *seen, dot])).items())
-        return WorkspaceState(renamed, clock, dot, time, self.folders)
+        return WorkspaceState(renamed, clock, dot, time, self.folders, self.folder_keys)
 
 
 def conflict_name(name: str, sha256: bytes) -> str:
@@ -117,8 +133,16 @@ def _rename(file: WorkspaceFile, name: str, dot: Dot) -> WorkspaceFile:
     return file if name == file.entry.name else replace(file, entry=replace(file.entry, name=name), dot=dot)
 
 
-def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot) -> WorkspaceState:
-    """Combine two states as the new save `dot`. Concurrent edits both survive, and beat deletions."""
+def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot, now: int = MAX_TIMESTAMP) -> WorkspaceState:
+    """Combine two states as the new save `dot`. Concurrent edits both survive, and beat deletions.
+
+    Args:
+        now: Cluster time. A save that is dated well after it was made before a clock was set back.
+    """
+
+    def true_time(time: int) -> int:
+        return time if time <= now + DAY else 0
+
     our_files = ours.by_name
     their_files = theirs.by_name
     files = []
@@ -131,7 +155,7 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot) -> WorkspaceSt
         if not versions and len(sides) == 2:
             versions = [file for file, _other in sides]
         if versions:
-            *older, newest = sorted(versions, key=lambda file: (not file.is_starter, file.time))
+            *older, newest = sorted(versions, key=lambda file: (not file.is_starter, true_time(file.time)))
             files.append(newest)
             copies += [
                 _rename(file, conflict_name(name, file.entry.sha256), dot)
@@ -147,12 +171,15 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot) -> WorkspaceSt
         for name, added in side.folders
         if name in in_both or not other.has_seen(added)
     }
-    return ours.advance(files, dot, max(ours.time, theirs.time), theirs.clock).with_folders(folders)
+    merged = ours.advance(files, dot, max(ours.time, theirs.time, key=true_time), theirs.clock)
+    return merged.with_folders(folders).with_folder_keys(theirs.folder_keys)
 
 
-def merge_all(states: Iterable[WorkspaceState]) -> WorkspaceState:
-    """Combine states for reading only."""
-    return reduce(lambda ours, theirs: merge(ours, theirs, (0, ours.dot[1] + 1)), states, WorkspaceState())
+def merge_all(states: Iterable[WorkspaceState], now: int = MAX_TIMESTAMP) -> WorkspaceState:
+    """Combine states for reading only. See `merge`."""
+    return reduce(
+        lambda ours, theirs: merge(ours, theirs, (0, ours.dot[1] + 1), now), states, WorkspaceState()
+    )
 
 
 def starter_state(assignment: Assignment, starter_files: Iterable[PackedFile], time: int) -> WorkspaceState:

@@ -7,18 +7,29 @@ import zlib
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import (
     CannotDecryptError,
+    ClientError,
     NodeRequestError,
     UpdateRequiredError,
     as_update_required,
 )
 from lms_desktop.client.files.blobs import StoredFiles, fetch_blob, hash_mismatch_error
+from lms_desktop.client.latest_values import read_values
 from lms_desktop.client.records import decrypt_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session
-from lms_desktop.client.synced_autosaves import unreadable_work_text
+from lms_desktop.client.synced_autosaves import (
+    WORKSPACE_TOPIC,
+    read_saved,
+    release_slot,
+    unreadable_work_text,
+)
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.records import RecordRow, blob_file_key, list_records
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.latest_value import MAX_VALUE_BYTES
@@ -26,6 +37,8 @@ from lms_desktop.wire import decode, encode
 
 UNAVAILABLE: Final = (NodeRequestError, CannotDecryptError)
 """What reading a blob raises if no reachable computer has an intact copy."""
+RELEASE_AFTER_MS: Final = 14 * DAY
+"""Until then, an autosave also stands in for a checkpoint that a disaster recovery loses."""
 
 
 async def read_file(session: Session, file: WorkspaceFile) -> bytes:
@@ -89,12 +102,18 @@ async def list_checkpoints(
     session: Session, row: AssignmentRow, student: int
 ) -> tuple[list[WorkspaceCheckpoint], bool]:
     """Return a student's readable checkpoints, newest first, and whether there are unreadable ones."""
-    contents = await decrypt_records(session, await _list_rows(session, row, student), WorkspaceCheckpoint)
+    records = await _list_rows(session, row, student)
+    contents = await decrypt_records(session, records, WorkspaceCheckpoint)
     if any(isinstance(content, UpdateRequiredError) for content in contents):
         await session.decryptor.require_current_app()
-    readable = [content for content in contents if isinstance(content, WorkspaceCheckpoint)]
-    readable.sort(key=lambda content: (-content.time, -content.dot[1]))
-    return readable, len(readable) < len(contents)
+    # The ledger's times are corrected after the clocks were ahead. Equal times keep the order of the log.
+    readable = [
+        replace(content, time=min(content.time, record.timestamp))
+        for record, content in zip(records, contents, strict=True)
+        if isinstance(content, WorkspaceCheckpoint)
+    ]
+    readable.sort(key=lambda content: content.time)
+    return readable[::-1], len(readable) < len(contents)
 
 
 async def read_checkpoint(session: Session, checkpoint: WorkspaceCheckpoint) -> WorkspaceState:
@@ -151,3 +170,24 @@ async def find_new_states(
             except UNAVAILABLE:
                 missing.append(source.dot)
     return states[1:], all(any(state.has_seen(dot) for state in states) for dot in missing)
+
+
+async def release_checkpointed(session: Session, after_ms: int = RELEASE_AFTER_MS) -> None:
+    """Free the student's autosaves that equal their workspace's newest checkpoint.
+
+    Autosaves of work never expire, and only their readers can tell that one is redundant.
+    """
+    student = session.person.number
+    values = await read_values(session, WORKSPACE_TOPIC, 0, author=student, thorough=False)
+    old = [
+        each.value for each in values if each.value.ciphertext and each.witnessed and each.age_ms >= after_ms
+    ]
+    for assignment in {value.subject for value in old}:
+        with contextlib.suppress(ClientError):
+            row = await get_assignment(session, assignment)
+            history, _has_unreadable = await list_checkpoints(session, row, student)
+            if history:
+                newest = await read_checkpoint(session, history[0])
+                for received, state in (await read_saved(session, row, WorkspaceState, student)).values:
+                    if received.value in old and state.has_same_content(newest):
+                        await release_slot(session, received.value)

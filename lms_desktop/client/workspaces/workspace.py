@@ -10,9 +10,9 @@ import hashlib
 import os
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Annotated, Final
 
 from msgspec.structs import replace
 
@@ -22,9 +22,16 @@ from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileEr
 from lms_desktop.client.files.blobs import Progress, upload_files
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.latest_values import ReceivedValue, erasure_stamp
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
-from lms_desktop.client.synced_autosaves import AutosaveSlot, SavedValues, own_erasure_time, read_saved
+from lms_desktop.client.synced_autosaves import (
+    AutosaveSlot,
+    SavedValues,
+    own_erasure,
+    read_saved,
+    release_slot,
+)
 from lms_desktop.client.workspaces import storage
 from lms_desktop.client.workspaces.folder import FolderListing, WorkspaceFolder, unreadable_text
 from lms_desktop.client.workspaces.state import (
@@ -42,7 +49,7 @@ from lms_desktop.school.records import blob_file_key
 from lms_desktop.school.workspaces.workspaces import Dot, WorkspaceCheckpoint
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.receipts import FileEntry
-from lms_desktop.wire import Record
+from lms_desktop.wire import Count, Record, Since
 
 CHECKPOINT_INTERVAL_S: Final = 600
 AUTOSAVE_PREFIX: Final = "workspace/"
@@ -53,6 +60,12 @@ class LocalWorkspace(Record):
 
     state: WorkspaceState
     is_stored: bool
+    erasure_stamp: Annotated[Count, Since(2)] = 0
+
+    @property
+    def is_only_copy(self) -> bool:
+        """Never: the files themselves are in the working copy."""
+        return False
 
 
 def locate_workspace(session: Session, assignment: int, title: str = "") -> Path:
@@ -67,6 +80,7 @@ class Workspace:
         is_durable: `state` is on enough computers to survive the loss of this one.
         is_complete: No newer work is known to be out of reach.
         warning: Why earlier work may be missing from the folder, or "". That work is never overwritten.
+        quarantined: Saves from before a passphrase reset that await `resolve_quarantined`.
         error: Why the last sync failed, or "".
         uploaded_bytes: How much has been uploaded so far.
     """
@@ -84,6 +98,7 @@ class Workspace:
         self.is_open = False
         self.is_durable = self.is_complete = True
         self.error = self.warning = ""
+        self.quarantined: list[tuple[ReceivedValue, WorkspaceState]] = []
         self.uploaded_bytes = 0
         self._clock = clock
         self._lock = asyncio.Lock()
@@ -133,7 +148,7 @@ class Workspace:
         if self.is_open:
             return True
         saved, history = await self._read_saved(thorough=False)
-        return bool(saved.values or saved.unreadable or history)
+        return bool(saved.values or self.quarantined or saved.unreadable or history)
 
     async def history(self) -> list[WorkspaceCheckpoint]:
         """Return the versions that can be restored, newest first."""
@@ -153,45 +168,63 @@ class Workspace:
         if self.is_open and not self.warning:
             self.warning = _("Some of your work may not be in this folder yet. Choose Open folder to get it.")
 
-    async def _pull(self, on_progress: Progress | None) -> None:
+    async def _pull(self, on_progress: Progress | None, confirmed: Sequence[WorkspaceState] = ()) -> None:
         session = self.session
         async with self._lock:
             self.row = await get_assignment(session, self.row.assignment)
             await asyncio.to_thread(working_copies.protect, session, self.folder.path)
             if not self.is_open:
-                local = await session.local_autosaves.load(self._draft, LocalWorkspace)
-                if local and local.state.time < await own_erasure_time(session):
-                    local = None  # Its blobs are gone. Files that are still in the folder count as new.
-                await asyncio.to_thread(self._load, local)
-                if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
-                    with contextlib.suppress(ClientError):
-                        await storage.fetch_files(session, self.state)
-                        await storage.save_checkpoint(session, self.row, self.state)
-                        self._needs_checkpoint = False
+                await self._resume_local_state()
                 self.is_open = True
             await self._record_changes()
             saved, history = await self._read_saved(thorough=True)
             states, self.is_complete = await storage.find_new_states(
-                session, saved.of(session.person.number), history, self.state
+                session, [*saved.of(session.person.number), *confirmed], history, self.state
             )
-            starter = await self._load_starter()
-            merged = self.state
-            for state in (*states, starter):
-                if not merged.clock or not all(map(merged.has_seen, state.clock)):
-                    merged = await asyncio.to_thread(merge, merged, state, self._next_dot())
+            merged = await self._merge([*states, await self._load_starter()])
             await self._check_out(merged, on_progress)
             for state in states:
                 self._on_node.update(state.blobs)
                 self._checkpoint_due = 0.0  # An editor that is still open may overwrite what was merged.
             if history and any(
-                state.dot == history[0].dot and (state.files, state.folders) == (merged.files, merged.folders)
-                for state in states
+                state.dot == history[0].dot and state.has_same_content(merged) for state in states
             ):
                 self._needs_checkpoint = False  # Merely looking must not push older versions out.
-            self._slot.supersede(
-                received.value for received, state in saved.values if merged.has_seen(state.dot)
-            )
+            saves = [*saved.values, *saved.quarantined]
+            self._slot.supersede(received.value for received, state in saves if merged.has_seen(state.dot))
             await asyncio.to_thread(self.folder.make_folders, self.starter.folders)
+            keys = {
+                key for state in (merged, *(state for _received, state in saves)) for key in state.folder_keys
+            }
+            await asyncio.to_thread(working_copies.adopt_earlier_folders, session, self.folder.path, keys)
+
+    async def _resume_local_state(self) -> None:
+        session = self.session
+        local = await session.local_autosaves.load(self._draft, LocalWorkspace)
+        is_erased = local is not None and (await own_erasure(session)).covers(
+            local.state.time, local.erasure_stamp
+        )
+        await asyncio.to_thread(self._load, None if is_erased else local)
+        if local and is_erased:  # Files that have changed since count as new.
+            for file in local.state.files:
+                await asyncio.to_thread(self.folder.remove, file.entry)
+        if self._needs_checkpoint:  # A power cut, or the next user, may have overwritten these files.
+            with contextlib.suppress(ClientError):
+                await storage.fetch_files(session, self.state)
+                await storage.save_checkpoint(session, self.row, self.state)
+                self._needs_checkpoint = False
+
+    async def _merge(self, states: Sequence[WorkspaceState]) -> WorkspaceState:
+        """Return `state` with whatever is new in `states`, and with the key of this folder."""
+        now = await self.session.now_ms()
+        merged = self.state
+        for state in states:
+            if not merged.clock or not all(map(merged.has_seen, state.clock)):
+                merged = await asyncio.to_thread(merge, merged, state, self._next_dot(), now)
+        keyed = merged.with_folder_keys([self._folder_key()])
+        if keyed != merged and self.session.supports(keyed):
+            return keyed.advance(keyed.files, self._next_dot(), keyed.time)
+        return merged
 
     async def sync(self, *, checkpoint: bool = False, wait_s: float = 3.0) -> None:
         """Replicate the folder's changes, waiting up to `wait_s` for them to be durable.
@@ -234,6 +267,20 @@ class Workspace:
             await self._check_out(self.state.advance(files, dot, now).with_folders(folders), None)
         await self.sync()
 
+    async def resolve_quarantined(self, *, keep: bool) -> None:
+        """Merge the `quarantined` saves, or delete them. Merging is undone by restoring a checkpoint."""
+        saves = self.quarantined
+        if keep:
+            await self.open()
+            await self.sync(checkpoint=True)
+            await self._pull(None, confirmed=[state for _received, state in saves])
+            await self.sync()
+        else:
+            for received, _state in saves:
+                await release_slot(self.session, received.value)
+        async with self._lock:
+            await self._read_saved(thorough=False)
+
     async def add_if_missing(self, name: str, data: bytes) -> Path:
         """Write a file into the open folder unless it exists, and return its path. `name` is sanitised."""
         (name,) = portable_paths([name])
@@ -252,7 +299,18 @@ class Workspace:
         history, has_unreadable = await storage.list_checkpoints(session, self.row, student)
         if has_unreadable:
             saved.unreadable.add(student)
+        known = [self.state, *saved.of(student)]
+        self.quarantined = [
+            (received, state)
+            for received, state in saved.quarantined
+            if not any(other.has_seen(state.dot) for other in known)
+        ]
         self.warning = saved.warning(session)
+        if self.quarantined:
+            self.warning = _(
+                "Files saved with your old passphrase arrived after the reset. "
+                "They are not in your workspace yet."
+            )
         return saved, history
 
     async def _load_starter(self) -> WorkspaceState:
@@ -265,6 +323,9 @@ class Workspace:
                 self.is_complete = False
                 return WorkspaceState()
         return starter_state(content, self.starter.files.values(), self.row.timestamp)
+
+    def _folder_key(self) -> bytes:
+        return working_copies.folder_key(self.session.keys.encryption, self.folder.path).seed
 
     def _next_dot(self) -> Dot:
         self._counter += 1
@@ -281,13 +342,13 @@ class Workspace:
             self._needs_checkpoint = not saved.is_stored
 
     async def _save_locally(self, *, is_stored: bool) -> None:
+        local = LocalWorkspace(self.state, is_stored, await erasure_stamp(self.session))
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
-            await self.session.local_autosaves.save(self._draft, LocalWorkspace(self.state, is_stored))
+            await self.session.local_autosaves.save(self._draft, local)
 
     async def _set_state(self, state: WorkspaceState) -> None:
         if state is not self.state:
-            self._needs_checkpoint |= state.files != self.state.files or not self.state.clock
-            self._needs_checkpoint |= state.folders != self.state.folders
+            self._needs_checkpoint |= not (self.state.clock and state.has_same_content(self.state))
             self.state = state
             self.is_durable = False
             await self._save_locally(is_stored=False)
@@ -399,4 +460,6 @@ class Workspace:
             return
         self._stored = {name: file.entry.sha256 for name, file in state.by_name.items()}
         await asyncio.to_thread(working_copies.mark_stored, self.folder.path, self._stored)
+        if (key := self._folder_key()) in state.folder_keys:
+            await asyncio.to_thread(working_copies.use_folder_key, self.folder.path, key)
         self.is_durable = True

@@ -108,7 +108,7 @@ class LedgerSource:
             db.execute(query).fetchone()[0] for query in _COUNT_QUERIES
         )
         db.execute("COMMIT")
-        self._values.read(data, genesis.cluster_id, db, now_ms)
+        self._values.read(data, genesis.cluster_id, db)
         files += sorted(self._values.blobs.difference(files))
         self._stored = [name for name in files if self._manifest(name) is not None]
         self.missing = len(files) - len(self._stored) + self._values.unreadable

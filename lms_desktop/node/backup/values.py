@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.node.latest_values.retention import is_obsolete
+from lms_desktop.node.latest_values.retention import is_erased
 from lms_desktop.node.latest_values.store import ValueInfo, read_snapshot
 from lms_desktop.protocol.latest_values import MAX_BATCH_BYTES, MAX_BATCH_VALUES, TimedValue
 from lms_desktop.school.people.people import list_signing_keys_of
@@ -30,15 +30,15 @@ class ValueSnapshot:
         self._file = tempfile.SpooledTemporaryFile(MAX_MEMORY_BYTES)  # noqa: SIM115
         self._sizes: list[int] = []
 
-    def read(self, data: Path, cluster_id: bytes, ledger: sqlite3.Connection, now_ms: int) -> None:
-        """Copy a data folder's values, without erased or expired ones that the node has yet to delete."""
+    def read(self, data: Path, cluster_id: bytes, ledger: sqlite3.Connection) -> None:
+        """Copy a data folder's values, without erased ones that the node has yet to delete."""
         batch: list[TimedValue] = []
         size = 0
         try:
             for raw, times in read_snapshot(data, cluster_id):
                 if (value := _parse_verified(raw, cluster_id, ledger)) is None:
                     self.unreadable += 1
-                elif not is_obsolete(ledger, ValueInfo.of(value, times), now_ms):
+                elif not is_erased(ledger, ValueInfo.of(value, times)):
                     self.blobs.update(value.blobs)
                     batch.append((raw, times))
                     size += len(raw)

@@ -231,12 +231,14 @@ class BlobStore:
         """
         manifests = set(referenced)
         keep = manifests | self._chunks_of(manifests)
-        cutoff = self._now() - GC_GRACE_PERIOD_S
+        now = self._now()
         with self._reporting_errors():
             objects = self._files.scan() + self._small.listing()
             if self._small.has_quarantined_copy() and manifests - {stored.digest for stored in objects}:
                 return 0  # the chunks of a manifest in that copy would look unreferenced
-        return self.delete_objects({stored.digest for stored in objects if stored.stored_at < cutoff} - keep)
+        # A time in the future comes from a clock that was wrong.
+        old = {stored.digest for stored in objects if abs(now - stored.stored_at) > GC_GRACE_PERIOD_S}
+        return self.delete_objects(old - keep)
 
     def delete(self, manifests: Collection[bytes], referenced: Collection[bytes]) -> int:
         """Delete blobs now, except for chunks shared with `referenced` blobs. Return the bytes freed.

@@ -41,6 +41,7 @@ from lms_desktop.node.consensus.validation import (
 from lms_desktop.node.errors import DiskFullError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.machine.retention_clock import RetentionClock
 from lms_desktop.node.machine.runtime import Clock, Listeners
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
@@ -96,8 +97,8 @@ _log = logging.getLogger(__name__)
 class RaftHost:
     """Drives one node's Raft core. Call all methods from the event loop thread.
 
-    Higher layers reach the node's `storage`, `ledger`, `transport`, `clock`, `timeouts` and `alarms` through
-    the host. `on_failure` is called after a fatal error has stopped it.
+    Higher layers reach the node's `storage`, `ledger`, `transport`, `clock`, `retention`, `timeouts` and
+    `alarms` through the host. `on_failure` is called after a fatal error has stopped it.
     """
 
     def __init__(
@@ -114,6 +115,7 @@ class RaftHost:
         self.ledger = ledger
         self.transport = transport
         self.clock = clock
+        self.retention = RetentionClock(storage.path.parent, clock)
         self.timeouts = transport.timeouts
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()

@@ -12,7 +12,7 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from lms_desktop.node.ledger.clock_correction import EARLIEST_PLAUSIBLE_MS, ClockCorrection
-from lms_desktop.node.machine.runtime import Clock
+from lms_desktop.node.machine.runtime import TIME_SYNC_GRACE_MS, Clock
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import SetClock
 from lms_desktop.protocol.consensus import (
@@ -37,9 +37,6 @@ MAX_CLOCK_LAG_MS = MAX_FUTURE_MS + MAX_CLOCK_SKEW_MS
 """A clock that is further behind cluster time is wrong, since no leader could advance it that much."""
 
 CLOCK_SAMPLE_TTL_MS = 10_000
-
-TIME_SYNC_GRACE_MS = 180_000
-"""The uptime by which a computer has synchronised its clock, if it ever will."""
 
 MAX_TERMS_PER_MS: Final = 1 << 20
 """Terms are capped at this many per millisecond since 1970, which lasts until the year 2248."""

@@ -4,6 +4,7 @@ import time
 
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
+from lms_desktop.node.machine.retention_clock import MAX_STEP_MS
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.home_access.devices import ended_grant_entries
@@ -27,7 +28,9 @@ class GrantEraser:
         me = self._me
         if not host.is_leader or time.monotonic() < self._not_before:
             return
-        entries = ended_grant_entries(host.ledger.db, host.ledger.timestamp)
+        # A purge cannot be undone, so after a jump of the clock only revoked grants count as ended.
+        is_steady = host.retention.is_steady_for(MAX_STEP_MS)
+        entries = ended_grant_entries(host.ledger.db, host.ledger.timestamp if is_steady else 0)
         for start in range(0, len(entries), MAX_PURGE_ENTRIES):
             purge = Purge(tuple(entries[start : start + MAX_PURGE_ENTRIES]), "Ended grants")
             envelope = Envelope(host.machine, random_bytes(CLIENT_SESSION_BYTES), 0, purge.KIND, purge.body())

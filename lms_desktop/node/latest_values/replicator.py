@@ -103,6 +103,10 @@ class ValueReplicator:
             fallback.cancel()
         return self._ack(replication)
 
+    def is_pending(self, key: ValueKey) -> bool:
+        """Return whether a primary replica has yet to confirm a value that was added."""
+        return key in self._pending
+
     def discard(self, key: ValueKey, version: tuple[int, int]) -> None:
         """Stop replicating a value."""
         if key in self._pending and self._pending[key].value.version == version:

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import logging
 import sqlite3
-from collections.abc import Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Final
 
 from lms_desktop.errors import translatable
@@ -14,8 +14,8 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import NodeError, RequestRejectedError
 from lms_desktop.node.latest_values.repair import ValueRepair
-from lms_desktop.node.latest_values.replicator import ValueReplicator
-from lms_desktop.node.latest_values.retention import has_expired, is_obsolete
+from lms_desktop.node.latest_values.replicator import PRIMARY_REPLICAS, ValueReplicator
+from lms_desktop.node.latest_values.retention import has_expired, is_erased
 from lms_desktop.node.latest_values.store import ValueInfo, ValueQuota, ValueStore
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.cluster_file import LocalMachine
@@ -35,16 +35,19 @@ from lms_desktop.protocol.latest_values import (
     ValueAck,
     ValueTimes,
 )
-from lms_desktop.school.audit.audit import last_erasure_time
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import active_signing_key, list_signing_keys_of
-from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.school.rules import active_rules_version
+from lms_desktop.trust.latest_value import KEEP_TTL_S, LatestValue
 from lms_desktop.trust.manifest import Manifest
-from lms_desktop.wire import InvalidDataError
+from lms_desktop.wire import InvalidDataError, WireError
 
 READ_TIMEOUT_S: Final = 2.0
 BLOB_WAIT_S: Final = 1.0
 SWEEP_INTERVAL_S: Final = 600.0
 MAX_REPAIR_DOWNLOADS: Final = 4
+SPARE_COPY_RETENTION_MS: Final = 14 * DAY
+"""How long a machine that is no primary replica keeps a copy of work that all primary replicas have."""
 _QUOTA: Final = ValueQuota()
 _REFUSALS: Final = {
     PutStatus.SUPERSEDED: N_("A newer version was saved on another computer. Continue there, or reopen it."),
@@ -83,6 +86,7 @@ class LatestValueService:
         self._repair = ValueRepair(host, self._store, self._replicator.replicas, self._copy)
         self._repair_downloads = asyncio.Semaphore(MAX_REPAIR_DOWNLOADS)
         self._downloads: dict[int, tuple[tuple[bytes, ...], asyncio.Task[bool]]] = {}
+        self._offered: set[bytes] = set()  # the signatures of spare copies that the last sweep replicated
         self._purged = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         transport = host.transport
@@ -171,6 +175,8 @@ class LatestValueService:
             return PutStatus.BAD_SIGNATURE
         if self._is_obsolete(value, times):
             return PutStatus.ERASED
+        if not is_local and await self._is_signed_by_former_key(value):
+            return await self._quarantine(value, times, source, self._has_blobs)
         if value.blobs and not is_local:
             if not value.verify(self._cluster_id, public_key):
                 return PutStatus.BAD_SIGNATURE
@@ -189,25 +195,70 @@ class LatestValueService:
             return True
         if is_witnessed := ledger.is_storage_node(source):
             keys = [row.signing for row in list_signing_keys_of(ledger.db, (value.author,))]
+        elif await self._is_signed_by_former_key(value):
+            times = ValueTimes(times.written, self._host.clock.utc_ms())
+            status = await self._quarantine(value, times, source, self._download_for_repair)
+            return status in (PutStatus.STORED, PutStatus.SUPERSEDED)
         else:
             keys = list(filter(None, [active_signing_key(ledger.db, value.author)]))
             times = ValueTimes(times.written, self._host.clock.utc_ms())
         if value.blobs:
-            if not ledger.is_storage_node(self._host.machine):
+            is_signed = await asyncio.to_thread(any, (value.verify(self._cluster_id, key) for key in keys))
+            if not (is_signed and await self._download_for_repair(value, source)):
                 return False
-            async with self._repair_downloads:
-                is_signed = await asyncio.to_thread(
-                    any, (value.verify(self._cluster_id, key) for key in keys)
-                )
-                if not (is_signed and await self._download(value, source)):
-                    return False
         status = await self._store.put(value, *keys, times=times, is_witnessed=is_witnessed)
         if self._is_obsolete(value, times):  # erased while it was being copied
             self._purged.set()
         return status in (PutStatus.STORED, PutStatus.SUPERSEDED)
 
     def _is_obsolete(self, value: LatestValue, times: ValueTimes) -> bool:
-        return is_obsolete(self._host.ledger.db, ValueInfo.of(value, times), self._host.clock.utc_ms())
+        db = self._host.ledger.db
+        info = ValueInfo.of(value, times)
+        return is_erased(db, info) or has_expired(db, info, self._host.retention)
+
+    def _former_keys(self, author: int) -> list[bytes]:
+        """Return the keys that an active person has replaced. Rules version 1 just refuses them."""
+        db = self._host.ledger.db
+        current = active_signing_key(db, author)
+        if current is None or active_rules_version(db) < 2:
+            return []
+        return [row.signing for row in list_signing_keys_of(db, (author,)) if row.signing != current]
+
+    async def _is_signed_by_former_key(self, value: LatestValue) -> bool:
+        keys = self._former_keys(value.author)
+        signed = (value.verify(self._cluster_id, key) for key in keys)
+        return bool(keys) and await asyncio.to_thread(any, signed)
+
+    async def _quarantine(
+        self,
+        value: LatestValue,
+        times: ValueTimes,
+        source: int,
+        download: Callable[[LatestValue, int], Awaitable[bool]],
+    ) -> PutStatus:
+        """Keep a value that arrives after a key reset apart, for its author to review.
+
+        Nobody can tell whether it was saved before the reset, or afterwards with the stolen old passphrase.
+        """
+        stored = await self._store.version_of(value.key)
+        if not value.is_work or (stored is not None and stored >= value.version):
+            return PutStatus.STORED if stored == value.version else PutStatus.SUPERSEDED
+        try:
+            copy = value.quarantined()
+        except WireError:
+            return PutStatus.BAD_SIGNATURE
+        if value.blobs and not await download(value, source):
+            return PutStatus.MISSING_BLOBS
+        status = await self._store.put(copy, *self._former_keys(value.author), times=times)
+        if self._is_obsolete(value, times):  # erased during the download
+            self._purged.set()
+        return status
+
+    async def _download_for_repair(self, value: LatestValue, source: int) -> bool:
+        if not self._host.ledger.is_storage_node(self._host.machine):
+            return False
+        async with self._repair_downloads:
+            return await self._download(value, source)
 
     async def _has_blobs(self, value: LatestValue, source: int) -> bool:
         """Wait briefly for a value's blobs. One download per author continues in the background."""
@@ -246,7 +297,7 @@ class LatestValueService:
             try:
                 if not has_resumed:
                     for value, times in await self._store.local_values():
-                        self._replicator.add(value, times.before(self._host.clock.utc_ms()).written)
+                        self._replicate(value, times.before(self._host.clock.utc_ms()).written)
                     has_resumed = True
                 await self._sweep()
             except (NodeError, sqlite3.Error, OSError):
@@ -255,20 +306,56 @@ class LatestValueService:
                 async with asyncio.timeout(SWEEP_INTERVAL_S):
                     await self._purged.wait()
 
+    def _replicate(self, value: LatestValue, age_ms: int) -> None:
+        """Work is sent as new, because version 0.1.0 refuses it once its time to live has passed."""
+        self._replicator.add(value, 0 if value.ttl_s == KEEP_TTL_S else age_ms)
+
     async def _sweep(self) -> None:
         db = self._host.ledger.db
         contents = self._store.contents() or []
-        erased_at = {author: last_erasure_time(db, author) for author in {info.author for info in contents}}
-        erased = [info for info in contents if info.log_time < erased_at[info.author]]
-        now = self._host.clock.utc_ms()
-        obsolete = [*erased, *(info for info in contents if has_expired(db, info, now))]
+        erased = [info for info in contents if is_erased(db, info)]
+        obsolete = [*erased, *(info for info in contents if has_expired(db, info, self._host.retention))]
         for info in obsolete:
             self._replicator.discard(info.key, info.version)
         if obsolete:
             await self._store.delete(obsolete)
+        await self._sweep_work()
         blobs = {manifest for info in erased for manifest in info.blobs}
         if blobs and (referenced := self._referenced()) is not None:
             await asyncio.to_thread(self._blobs.delete, blobs - set(referenced), frozenset(referenced))
+
+    async def _sweep_work(self) -> None:
+        host = self._host
+        work = [info for info in self._store.contents() or [] if info.ttl_s == KEEP_TTL_S]
+        primaries = self._replicator.replicas()[:PRIMARY_REPLICAS]
+        if active_rules_version(host.ledger.db) < 2:
+            # Nodes of version 0.1.0 expire their copies. They fetch a renewed one again.
+            now = host.clock.utc_ms()
+            await self._store.renew([info for info in work if now - info.times.written > KEEP_TTL_S * 1000])
+        elif host.machine not in primaries and not host.ledger.is_storage_node(host.machine):
+            await self._hand_over(
+                [
+                    info
+                    for info in work
+                    if host.retention.has_elapsed(SPARE_COPY_RETENTION_MS, info.times.written)
+                ]
+            )
+
+    async def _hand_over(self, spare: Sequence[ValueInfo]) -> None:
+        """Delete the spare copies that the primary replicas have confirmed, and offer them the others."""
+        confirmed = [
+            info
+            for info in spare
+            if info.signature in self._offered and not self._replicator.is_pending(info.key)
+        ]
+        if confirmed:
+            await self._store.delete(confirmed)
+        self._offered = set()
+        for info in spare:
+            for raw, _ages in filter(None, await self._store.fetch([info.key])):
+                value = LatestValue.parse(raw)
+                self._replicate(value, 0)
+                self._offered.add(value.signature)
 
 
 def _refusal(status: PutStatus) -> RequestRejectedError:

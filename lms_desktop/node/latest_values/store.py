@@ -32,7 +32,7 @@ from lms_desktop.protocol.latest_values import (
     ValuePage,
     ValueTimes,
 )
-from lms_desktop.trust.latest_value import LatestValue, ValueKey
+from lms_desktop.trust.latest_value import QUARANTINE_PREFIX, LatestValue, ValueKey
 from lms_desktop.wire import WireError
 
 T = TypeVar("T")
@@ -69,7 +69,8 @@ class ValueInfo(NamedTuple):
     signature: bytes
     size: int
     log_time: int
-    expires_ms: int
+    erasure_stamp: int
+    ttl_s: int
     attempt: int
     blobs: tuple[bytes, ...]
     blob_bytes: int
@@ -84,7 +85,8 @@ class ValueInfo(NamedTuple):
             value.signature,
             len(value.raw),
             value.log_time,
-            times.written + value.ttl_s * 1000,
+            value.erasure_stamp,
+            value.ttl_s,
             value.attempt,
             value.blobs,
             value.blob_bytes,
@@ -230,6 +232,15 @@ class ValueStore:
             return None
         return [info for held in self._by_author.copy().values() for info in held.copy().values()]
 
+    async def version_of(self, key: ValueKey) -> tuple[int, int] | None:
+        """Return the version of the stored value, or None if there is none."""
+        info = await self._run(lambda _db: self._info(key))
+        return None if info is None else info.version
+
+    async def renew(self, values: Sequence[ValueInfo]) -> None:
+        """Restart these values' times to live, and list them in the feed again."""
+        await self._run(self._renew, values)
+
     async def delete(self, values: Sequence[ValueInfo]) -> None:
         """Overwrite these values on disk, unless they have been replaced since."""
         await self._run(self._delete, values)
@@ -314,8 +325,8 @@ class ValueStore:
 
     def _set_times(self, db: sqlite3.Connection, info: ValueInfo, times: ValueTimes) -> None:
         if times != info.times:
-            sql = f"UPDATE latest_values SET received_ms = ?, followed_ms = ? WHERE {_KEY}"
-            db.execute(sql, (times.received, times.followed, *info.key))
+            sql = f"UPDATE latest_values SET written_ms = ?, received_ms = ?, followed_ms = ? WHERE {_KEY}"
+            db.execute(sql, (*astuple(times), *info.key))
             self._index(info._replace(times=times))
 
     def _write(self, db: sqlite3.Connection, batch: Sequence[_QueuedPut]) -> list[PutStatus]:
@@ -335,7 +346,12 @@ class ValueStore:
             if put.is_witnessed:
                 self._set_times(db, current, _merge_times(current.times, put.times))
             return PutStatus.STORED
-        authors_values = (held | {info.key: info}).values()
+        # Quarantined values have a quota of their own, so that a stolen key cannot use up the author's.
+        authors_values = [
+            other
+            for other in (held | {info.key: info}).values()
+            if other.key[0].startswith(QUARANTINE_PREFIX) == value.is_quarantined
+        ]
         added_bytes = info.size - (current.size if current else 0)
         if self._exceeds_quota(added_bytes, authors_values):
             return PutStatus.FULL
@@ -409,6 +425,11 @@ class ValueStore:
             values.append((raw, times.before(now)))
             size += len(raw)
         return ValuePage(tuple(values), has_more=False)
+
+    def _renew(self, db: sqlite3.Connection, values: Sequence[ValueInfo]) -> None:
+        with db:
+            for info in filter(None, (self._info(old.key) for old in values)):
+                self._set_times(db, info, replace(info.times, written=self._now_ms()))
 
     def _delete(self, db: sqlite3.Connection, values: Sequence[ValueInfo]) -> None:
         with db:

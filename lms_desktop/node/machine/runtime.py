@@ -7,6 +7,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+TIME_SYNC_GRACE_MS = 180_000
+"""The uptime by which a computer has synchronised its clock, if it ever will."""
+
 _log = logging.getLogger(__name__)
 
 

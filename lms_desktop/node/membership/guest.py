@@ -58,9 +58,14 @@ def read_join_time(folder: Path) -> int:
         return 0
 
 
-def must_rejoin(folder: Path, *, active: bool, expires_ms: int | None, now_ms: int) -> bool:
-    """Return whether the guest's record is retired or about to expire, and a rejoin is allowed now."""
-    if active and (expires_ms is None or now_ms < expires_ms - RENEW_BEFORE_EXPIRY_MS):
+def must_rejoin(folder: Path, *, active: bool, expires_ms: int | None, now_ms: int, cluster_ms: int) -> bool:
+    """Return whether the guest's record is retired or about to expire, and a rejoin is allowed now.
+
+    Args:
+        now_ms: The local time, which may be wrong.
+        cluster_ms: Cluster time, in which the record expires.
+    """
+    if active and (expires_ms is None or cluster_ms < expires_ms - RENEW_BEFORE_EXPIRY_MS):
         return False
     # The clock may have been fast at the time.
     return abs(now_ms - read_join_time(folder)) >= MIN_REJOIN_INTERVAL_MS

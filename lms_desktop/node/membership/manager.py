@@ -116,6 +116,7 @@ class MembershipManager:
             active=own_record is not None and own_record.active,
             expires_ms=None if own_record is None else own_record.expires,
             now_ms=self._host.clock.utc_ms(),
+            cluster_ms=self._host.cluster_time_ms(),
         )
 
     def incarnation(self, record: MachineRecord) -> bytes:

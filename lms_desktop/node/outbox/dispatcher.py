@@ -48,14 +48,16 @@ class _SessionQueue:
         next_seq: The next item to propose.
         proposed_at: The event loop time of the latest proposal.
         retry_delay_s: How long to wait for an outcome before proposing again.
+        gap_since_ms: Since when, on the monotonic clock, the first item's predecessor is known to be missing.
     """
 
-    __slots__ = ("items", "next_seq", "proposed_at", "retry_delay_s")
+    __slots__ = ("gap_since_ms", "items", "next_seq", "proposed_at", "retry_delay_s")
 
     def __init__(self, retry_delay_s: float) -> None:
         self.items: dict[int, Item] = {}
         self.next_seq = 0
         self.proposed_at = 0.0
+        self.gap_since_ms: int | None = None
         self.retry_delay_s = retry_delay_s
 
     def rewind(self) -> None:
@@ -68,8 +70,8 @@ class OutboxDispatcher:
 
     Args:
         on_change: Called with an item whenever it changes.
-        gap_timeout_ms: How long, in cluster time, an item may wait for a missing predecessor before it is
-            rejected.
+        gap_timeout_ms: How long an item may wait for a missing predecessor, while there is a leader, before
+            it is rejected.
     """
 
     def __init__(
@@ -376,11 +378,14 @@ class OutboxDispatcher:
     def _has_gap_expired(self, key: SessionKey, queue: _SessionQueue) -> bool:
         """Return whether the first item's predecessor is still missing after the gap timeout."""
         first = min(queue.items)
-        return (
-            self._ledger.timestamp - queue.items[first].queued_ms > self._gap_timeout_ms
-            and self._ledger.next_seq(*key) < first
-            and not self._is_behind
-        )
+        now = self._host.clock.monotonic_ms()
+        has_gap = self._ledger.next_seq(*key) < first
+        if not has_gap or self._is_behind or self._host.leader is None:
+            queue.gap_since_ms = None
+            return False
+        if queue.gap_since_ms is None:
+            queue.gap_since_ms = now
+        return now - queue.gap_since_ms > self._gap_timeout_ms
 
     def _settle(self, item: Item, is_own: bool, code: int, index: int, timestamp: int) -> None:
         """Record an item's outcome. `is_own` is false if another command consumed its ID."""

@@ -7,7 +7,7 @@ whoever proposes it. If the author cancels it, the signed void replaces it at ev
 
 Senders are untrusted, so a node accepts a copy only if an active person signed it, only while it has no
 leader itself, and only within per-author limits. An item that never commits, because its session has a gap,
-expires after two weeks and at least ten minutes of attempts.
+expires after two weeks on a steady clock and at least ten minutes of attempts.
 """
 
 import asyncio
@@ -216,8 +216,9 @@ class HintedHandoff:
         finished = self._seen - self._held.items.keys()  # completed by the dispatcher
         for item in self._held.items.values():
             settled = not item.is_pending or self._ledger.outcome(*item.key) is not None
-            expired = self._host.clock.utc_ms() - item.queued_ms > self._host.timeouts.handoff_retention_ms
-            if settled or (expired and leader_known_s >= self._host.timeouts.handoff_expiry_delay_s):
+            if settled or (
+                self._has_expired(item) and leader_known_s >= self._host.timeouts.handoff_expiry_delay_s
+            ):
                 self._dispatcher.cancel(item)
                 finished.add(item.key)
         if finished:
@@ -225,6 +226,12 @@ class HintedHandoff:
         self._seen = set(self._held.items)
         if leader_known_s >= self._host.timeouts.handoff_delay_s:
             self._dispatcher.resume()
+
+    def _has_expired(self, item: Item) -> bool:
+        """Only an item that cannot commit expires. This may be the last copy of any other."""
+        author, client_session, seq = item.key
+        is_old = self._host.retention.has_elapsed(self._host.timeouts.handoff_retention_ms, item.queued_ms)
+        return is_old and self._ledger.next_seq(author, client_session) < seq
 
 
 def _total_blob_size(envelopes: Sequence[Envelope]) -> int:

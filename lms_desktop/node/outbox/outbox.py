@@ -23,6 +23,7 @@ from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.outbox.outbox_db import SELECT_ITEMS, Item, Row
 from lms_desktop.node.storage.database import is_corruption
 from lms_desktop.node.storage.log_storage import disk_full_error
+from lms_desktop.protocol.local import ItemState
 from lms_desktop.trust.envelope import Envelope
 
 MAX_ITEMS = 10_000
@@ -71,11 +72,13 @@ class Outbox:
         path: Path,
         quarantined: Path | None,
         now_ms: Callable[[], int],
+        is_steady_for: Callable[[int], bool],
         trace: TraceHook,
     ) -> None:
         self._db = db
         self._path = path
         self._now_ms = now_ms
+        self._is_steady_for = is_steady_for
         self.trace = trace
         self._writer = ThreadPoolExecutor(1, "outbox")
         self._changed: dict[CommandKey, Item | None] = {}
@@ -98,17 +101,18 @@ class Outbox:
         folder: Path,
         *,
         now_ms: Callable[[], int] = _now_ms,
+        is_steady_for: Callable[[int], bool] = lambda _period_ms: True,
         trace: TraceHook = no_trace,
     ) -> "Outbox":
         """Open or create `outbox.db` in `folder`. A corrupt database is quarantined, never deleted."""
         path = folder / outbox_db.FILE_NAME
         try:
-            return cls(outbox_db.connect(path), path, None, now_ms, trace)
+            return cls(outbox_db.connect(path), path, None, now_ms, is_steady_for, trace)
         except sqlite3.DatabaseError as error:
             if not is_corruption(error):
                 raise
         quarantined = quarantine_file(path)
-        return cls(outbox_db.connect(path), path, quarantined, now_ms, trace)
+        return cls(outbox_db.connect(path), path, quarantined, now_ms, is_steady_for, trace)
 
     @property
     def folder(self) -> Path:
@@ -220,13 +224,17 @@ class Outbox:
             self._schedule_flush()
 
     def finish(self, item: Item) -> None:
-        """Mark an item as finished. Up to 1,000 such items stay visible to authors for a week."""
+        """Mark an item as finished. Up to 1,000 such items stay visible to authors for a week.
+
+        A rejected item with a file stays longer, because it may be the only copy of someone's work.
+        """
         item.finished_ms = self._now_ms()
         self.update(item)
-        cutoff = item.finished_ms - FINISHED_RETENTION_MS
-        for other in self._finished_items():
-            if (other.finished_ms or 0) < cutoff:
-                self.remove(other)
+        if self._is_steady_for(FINISHED_RETENTION_MS):
+            for other in self._finished_items():
+                is_old = abs(item.finished_ms - (other.finished_ms or 0)) > FINISHED_RETENTION_MS
+                if is_old and (other.state is not ItemState.REJECTED or other.manifest is None):
+                    self.remove(other)
         self._evict_finished(MAX_FINISHED_ITEMS, lambda _item: 1)
         self._evict_finished(MAX_FINISHED_BYTES, lambda other: len(other.envelope.raw))
 

@@ -14,7 +14,7 @@ from lms_desktop.school import limits, outcomes
 from lms_desktop.school.home_access.devices import ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.erasures import set_erasure_mark
+from lms_desktop.school.people.erasures import erasure_mark, set_erasure_mark
 from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_KINDS, record_label
@@ -37,6 +37,7 @@ from lms_desktop.school.schema import (
     Database,
     Hash,
     Number,
+    Numbers,
     Trait,
     length_range,
     single_line,
@@ -324,6 +325,30 @@ def list_erasures(db: Database) -> list[ErasureRow]:
         WHERE kind = 164 AND person IS NOT NULL AND code = 0 GROUP BY person
         """
     return fetch_rows(ErasureRow, db.execute(sql))
+
+
+class LastErasureRow(Row):
+    """The time, in Unix ms, and the `erasure_mark` of a person's latest erasure. Both are 0 without one."""
+
+    person: int
+    timestamp: int
+    mark: int
+
+    def covers(self, log_time: int, stamp: int) -> bool:
+        """Return whether an autosave was written before it.
+
+        The stamp decides when clocks were wrong. The time decides for erasures that left no mark, and for
+        stamps from a history that a disaster recovery abandoned.
+        """
+        return stamp < self.mark or log_time < self.timestamp
+
+
+@query
+def list_last_erasures(db: Database, people: Numbers) -> list[LastErasureRow]:
+    """Return one row for each of these people."""
+    return [
+        LastErasureRow(person, last_erasure_time(db, person), erasure_mark(db, person)) for person in people
+    ]
 
 
 def last_erasure_time(db: Database, person: int) -> int:

@@ -637,6 +637,6 @@ class PersonSigningKeyRow(Row):
 
 @query
 def list_signing_keys_of(db: Database, people: Numbers) -> list[PersonSigningKeyRow]:
-    """Return the current and former public signing keys of several people."""
-    sql = "SELECT person, signing FROM school_person_keys WHERE person = ?"
+    """Return the current and former public signing keys of several people, oldest first."""
+    sql = "SELECT person, signing FROM school_person_keys WHERE person = ? ORDER BY key"
     return [row for person in people for row in fetch_rows(PersonSigningKeyRow, db.execute(sql, (person,)))]

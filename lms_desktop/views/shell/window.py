@@ -420,6 +420,7 @@ class AppWindow(QWidget):
         await resume_submissions(shell)
         if self.shell is shell:
             shell.show_edited_files()
+            await shell.context.workspaces.release_autosaves()
 
     async def _delete_plaintext_files(self, session: Session | None) -> None:
         """Delete the user's decrypted temporary files, except those still being submitted."""

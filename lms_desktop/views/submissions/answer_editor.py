@@ -11,6 +11,7 @@ from lms_desktop.client.submissions.typed_answers import load_typed_answer
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox
 
 MIN_EDITOR_HEIGHT = 400
@@ -25,7 +26,11 @@ class AnswerSync(QWidget):
     def __init__(self, field: QPlainTextEdit, context: PageContext, assignment: int) -> None:
         super().__init__()
         self.autosave = context.workspaces.typed_answer(assignment)
-        self.banner = Banner()
+        self._review = button(
+            _("Review ..."), "answer.review", on_click=lambda: self._review_quarantined(context)
+        )
+        self.banner = Banner("", "warning", self._review)
+        self._review.hide()
         self._status = label("", "small", wrap=True)
         self._field = field
         self._submitted = 0
@@ -40,6 +45,10 @@ class AnswerSync(QWidget):
         """Show the autosave and follow its changes. `submitted` is the number of the latest submission."""
         self._submitted, self.autosave.on_change = submitted, self._update
         self._update()
+
+    def _review_quarantined(self, context: PageContext) -> None:
+        preview = DIVIDER.join(answer.text for _received, answer in self.autosave.quarantined)
+        QuarantineDialog(self, context, preview, self.autosave.resolve_quarantined).open()
 
     def _on_edit(self) -> None:
         if not self._is_updating:
@@ -58,6 +67,7 @@ class AnswerSync(QWidget):
             self._field.setPlainText(text)
             self._field.moveCursor(QTextCursor.MoveOperation.End)
             self._is_updating = False
+        self._review.setVisible(bool(autosave.quarantined))
         warnings = [autosave.warning, autosave.error]
         if DIVIDER in text:
             warnings.append(

@@ -22,6 +22,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import Page
+from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
 from lms_desktop.views.viewer.file_actions import show_folder
 from lms_desktop.views.widgets.common import (
@@ -122,6 +123,8 @@ class WorkspacePanel(QWidget):
             on_click=lambda: WorkspaceFilesDialog(page, self.workspace).open(),
         )
         self._warning = Banner("", "warning", details)
+        review = button(_("Review ..."), "workspace.review", on_click=self._review_quarantined)
+        self._quarantined = Banner("", "warning", review)
         self._queued = Banner()
         self._bar = named(QProgressBar(textVisible=False), "workspace.progress", _("Progress"))
         cancel = button(_("Cancel"), "workspace.cancel", on_click=lambda: self._task and self._task.cancel())
@@ -132,7 +135,7 @@ class WorkspacePanel(QWidget):
         self._title = label(_("Workspace"), "strong")
         self._notice = label("", "small", wrap=True)
         header = hbox(self._title, self._offer, None, self._hand, self._more)
-        self.notices = (self._warning, self._unsubmitted, self._queued)
+        self.notices = (self._quarantined, self._warning, self._unsubmitted, self._queued)
         actions = FlowLayout(self._open, self._submit, first_at_left=True), hbox(self._code, None)
         self.setLayout(vbox(divider(), header, self._status, *actions, self._progress, self._notice))
         for widget in (
@@ -191,6 +194,7 @@ class WorkspacePanel(QWidget):
             _("Your hand is raised. You are in the queue for help.") if self._reporter.hand else ""
         )
         self._status.setText(status)
+        self._quarantined.set_message(workspace.warning if workspace.quarantined else "", "warning")
         self._warning.set_message(_warning_text(workspace), "warning")
         self._unsubmitted.set_message(_unsubmitted_text(workspace, self._submitted), "warning")
         self._submit.setVisible(is_started and self._can_submit)
@@ -288,6 +292,21 @@ class WorkspacePanel(QWidget):
         set_default_folder(self.workspace.folder.path)
         show_folder(self.workspace.folder.path)
 
+    def _review_quarantined(self) -> None:
+        workspace = self.workspace
+        zone = self._page.session.zone
+        lines = []
+        for _received, state in workspace.quarantined:
+            lines.append(_("Saved {time}").format(time=format_datetime(state.time, zone, now_ms())))
+            lines += [file.entry.name for file in state.files if not file.is_starter]
+
+        async def resolve(*, keep: bool) -> None:
+            await workspace.resolve_quarantined(keep=keep)
+            self._page.context.workspaces.wake(self._assignment)
+            self.update_status()
+
+        QuarantineDialog(self._page, self._page.context, "\n".join(lines), resolve).open()
+
     async def _submit_files(self) -> None:
         workspace = self.workspace
         prepared = await import_export.prepare_workspace_submission(workspace)
@@ -358,7 +377,7 @@ def _unsubmitted_text(workspace: Workspace, submitted: PreparedSubmission | None
 
 
 def _warning_text(workspace: Workspace) -> str:
-    lines = list(dict.fromkeys([workspace.warning, workspace.error]))
+    lines = list(dict.fromkeys(["" if workspace.quarantined else workspace.warning, workspace.error]))
     if unsynced := workspace.unsynced:
         lines.append(_("Not synced: {names}.").format(names=summarize_names(list(unsynced))))
     if not workspace.is_complete:

@@ -328,3 +328,23 @@ def test_damaged_file_is_reported_and_kept(tmp_path: Path, mia: Any, sheet: Path
     save(sheet, b"Venus")
     sweep(tmp_path)
     assert (restored(mia), encrypted.read_bytes()) == ({"week/planets.txt": b"Venus"}, damaged)
+
+
+def test_earlier_repository_is_never_mixed_with_one_made_since_a_reset(tmp_path: Path, mia: Any) -> None:
+    earlier = working_copies.create(mia, b"workspace")
+    seed = working_copies.folder_key(mia.keys.encryption, earlier).seed
+    working_copies.use_folder_key(earlier, seed)
+    for name in (".git/HEAD", ".git/objects/1", "main.py", "data.csv"):
+        save(earlier / name, b"before")
+    sweep(tmp_path)
+    assert not readable(tmp_path, b"before")
+    reset = user(tmp_path, 1, 3)
+    assert restored(reset) == {}
+    folder = working_copies.create(reset, b"workspace")
+    for name in (".git/HEAD", "main.py"):
+        save(folder / name, b"since")
+    working_copies.adopt_earlier_folders(reset, folder, [seed])
+    assert {(file.folder, file.name) for file in working_copies.list_edited_files(reset)} == {
+        *((folder, name) for name in (".git/HEAD", "main.py", "data.csv")),
+        *((earlier, name) for name in (".git/HEAD", ".git/objects/1", "main.py")),
+    }

@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState, conflict_name, merge, merge_all
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.trust.receipts import FileEntry
 
 NAME = "main.py"
@@ -74,3 +75,13 @@ def test_empty_folders_are_added_and_deleted_like_files() -> None:
     theirs = EDITED.with_folders({"kept": BASE.dot, "a/b/new": EDITED.dot})
     for states in ([ours, theirs], [theirs, ours]):
         assert merge_all(states).all_folders == {"kept", "a", "a/b", "a/b/new"}
+
+
+def test_edit_after_a_clock_correction_keeps_the_name() -> None:
+    future = save(BASE, "future", computer=2, time=4_000 * DAY)
+    merged = merge_all([future, EDITED], now=EDITED.time)
+    assert {name: file.entry.sha256 for name, file in merged.by_name.items()} == {
+        NAME: digest("edited"),
+        conflict_name(NAME, digest("future")): digest("future"),
+    }
+    assert merged.time == EDITED.time

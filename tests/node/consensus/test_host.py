@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.consensus.apply_queue import ProposalApplied, ProposalDropped, ProposalResult
-from lms_desktop.node.consensus.validation import MAX_FUTURE_MS, TIME_SYNC_GRACE_MS
+from lms_desktop.node.consensus.validation import MAX_FUTURE_MS
 from lms_desktop.node.ledger.clock_correction import ClockCorrection
-from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, TIME_SYNC_GRACE_MS, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.transport.peer_transport import IMPLAUSIBLE_TERM, Sender
 from lms_desktop.protocol.alarms import Alarm

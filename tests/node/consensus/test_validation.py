@@ -7,7 +7,6 @@ from lms_desktop.node.consensus.validation import (
     CLOCK_SAMPLE_TTL_MS,
     MAX_CLOCK_SKEW_MS,
     MAX_FUTURE_MS,
-    TIME_SYNC_GRACE_MS,
     ClockMonitor,
     ClockOffsets,
     Cutoff,
@@ -18,7 +17,7 @@ from lms_desktop.node.consensus.validation import (
     check_timestamps,
 )
 from lms_desktop.node.ledger.clock_correction import ClockCorrection
-from lms_desktop.node.machine.runtime import Clock
+from lms_desktop.node.machine.runtime import TIME_SYNC_GRACE_MS, Clock
 from lms_desktop.node.raft.types import SetClock
 from lms_desktop.protocol.consensus import (
     AppendEntries,

@@ -13,11 +13,13 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.node.errors import PeerError, RequestRejectedError
 from lms_desktop.node.latest_values.service import LatestValueService
+from lms_desktop.node.machine.retention_clock import RetentionClock
 from lms_desktop.node.machine.runtime import Clock
 from lms_desktop.protocol.latest_values import GetValues, PutStatus, PutValue, ValueAck
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.quizzes.quizzes import AttemptStart
-from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.trust.latest_value import KEEP_TTL_S, LatestValue
 from lms_desktop.trust.manifest import Manifest
 from tests.school.world import ADMIN, Classroom, fake_encrypted_item, seed, signing_key_for
 from tests.support.polling import eventually
@@ -39,6 +41,8 @@ class Network:
         self.handlers: dict[int, dict[type, Any]] = {}
         self.replies: dict[int, PutStatus | None] = {}
         self.records: list[SimpleNamespace] = []
+        world = self.room.world
+        self.retention = RetentionClock(folder, Clock(lambda: world.now, lambda: world.now))
         self.swarm = AsyncMock()
         self.swarm.fetch_manifest.return_value = Manifest(10, 10, (BLOB,)).encode()
 
@@ -74,11 +78,23 @@ class Network:
             return (self.replies[machine],) * len(message.values)
 
         host = Mock(machine=number, voters=voters, clock=Clock(lambda: world.now, lambda: world.now))
+        host.retention = self.retention
         host.ledger = Mock(db=world.db, machines=lambda: self.records, is_storage_node=voters.__contains__)
         host.transport = Mock(request=request, on_request=register)
         self.services[number] = LatestValueService(me, host, Mock(register=register), Mock(), self.swarm, set)
         self.services[number].start()
         await eventually(lambda: self.services[number].manifests() is not None)
+
+    def pass_days(self, days: int) -> None:
+        async def tick() -> None:
+            self.retention.tick()
+
+        for _day in range(days):
+            self.room.world.now += DAY
+            self.run(tick())
+
+    def sweep(self, machine: int) -> None:
+        self.run(self.services[machine]._sweep())
 
     def put(self, machine: int, *, wait_ms: int = WAIT_MS, signer: str = "ann", **fields: Any) -> ValueAck:
         world = self.room.world
@@ -209,3 +225,37 @@ def test_values_expire_on_time_unless_their_attempt_is_unsubmitted(network: Netw
     world.accept(room.ann, replace(world.make_submission(quiz), attempt=attempt))
     network.run(network.boot(1))
     network.wait_for_counters(1)
+
+
+def test_work_never_expires_and_nothing_else_does_because_of_a_jump(network: Network) -> None:
+    network.start(1)
+    network.put(1, slot=b"a", counter=1, ttl_s=KEEP_TTL_S)
+    network.put(1, slot=b"b", counter=2)
+    network.room.world.now += 12 * 365 * DAY
+    network.sweep(1)
+    network.wait_for_counters(1, 1, 2)
+    network.pass_days(100)
+    network.sweep(1)
+    network.wait_for_counters(1, 1)
+
+
+def test_workstation_keeps_work_until_every_primary_replica_has_it(network: Network) -> None:
+    network.start(4)
+    network.replies = {3: None}
+    network.put(4, ttl_s=KEEP_TTL_S)
+    network.pass_days(100)
+    for _sweep in range(2):
+        network.sweep(4)
+    network.wait_for_counters(4, 1)
+    network.replies = {}
+
+    async def is_handed_over() -> bool:
+        service = network.services[4]
+        service._replicator.tick()
+        await service._sweep()
+        return service._store.contents() == []
+
+    network.run(eventually(is_handed_over))
+    for machine in (1, 2, 3):
+        network.sweep(machine)
+        network.wait_for_counters(machine, 1)

@@ -12,7 +12,7 @@ from lms_desktop.protocol.peers import PeerObservation
 from lms_desktop.school.machines.machines import GuestTokenAdd, list_machines
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import random_bytes
-from tests.node.launcher import node_command
+from tests.node.launcher import node_command, set_clock
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster
 from tests.support.polling import until
 
@@ -47,9 +47,14 @@ def test_guest_rejoins_before_expiry_but_not_twice_in_a_row(tmp_path: Path) -> N
     day = 24 * HOUR_MS
 
     def must_rejoin(now_ms: int, *, active: bool = True, expires_ms: int | None = day) -> bool:
-        return guest.must_rejoin(tmp_path, active=active, expires_ms=expires_ms, now_ms=now_ms)
+        return guest.must_rejoin(
+            tmp_path, active=active, expires_ms=expires_ms, now_ms=now_ms, cluster_ms=now_ms
+        )
 
     assert not must_rejoin(HOUR_MS)
+    assert not guest.must_rejoin(
+        tmp_path, active=True, expires_ms=day, now_ms=4_000 * day, cluster_ms=HOUR_MS
+    )
     assert must_rejoin(day - HOUR_MS // 2)
     assert must_rejoin(2 * day, active=False, expires_ms=None)
     guest.record_join(tmp_path, 2 * day)
@@ -68,7 +73,9 @@ def guest_provisioning_file(cluster: ProcessCluster, machine: NodeProcess) -> by
 
 
 def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> None:
-    with process_cluster(tmp_path, "A") as cluster:
+    clock = tmp_path / "clock"
+    set_clock(clock, 0)
+    with process_cluster(tmp_path, "A", command=node_command(clock_file=str(clock))) as cluster:
         (first,) = cluster.machines
         guest_node = cluster.add("G")
         (guest_node.data / PROVISIONING_FILE).write_bytes(guest_provisioning_file(cluster, first))
@@ -96,6 +103,7 @@ def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> Non
         assert until(lambda: observation(2, before)).ahead_ms > 23 * HOUR_MS, "its clock is ahead"
         marker = json.loads((guest_node.data / guest.GUEST_FILE).read_text())
         (guest_node.data / guest.GUEST_FILE).write_text(json.dumps({**marker, "joined_ms": 0}))
+        set_clock(clock, 24 * HOUR_MS - HOUR_MS // 2)  # Only cluster time counts.
 
         until(lambda: guest.read_join_time(guest_node.data) > 0)
         assert guest_node._socket is not None

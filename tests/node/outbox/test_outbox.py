@@ -233,6 +233,27 @@ def test_finished_items_are_retained_for_a_week(tmp_path: Path) -> None:
     run(scenario())
 
 
+@pytest.mark.parametrize("is_steady", [True, False])
+def test_time_removes_no_rejected_file_and_nothing_after_a_jump(tmp_path: Path, is_steady: bool) -> None:
+    now = [1_000_000_000_000]
+
+    async def scenario() -> None:
+        outbox = Outbox.open(tmp_path, now_ms=lambda: now[0], is_steady_for=lambda _period_ms: is_steady)
+        rejected, accepted, new = item(0), item(1), item(2)
+        rejected.manifest = bytes(32)
+        for entry in (rejected, accepted, new):
+            await outbox.save(entry, always_valid)
+        rejected.state = ItemState.REJECTED
+        outbox.finish(rejected)
+        outbox.finish(accepted)
+        now[0] += 13 * outbox_module.FINISHED_RETENTION_MS
+        outbox.finish(new)
+        assert (rejected.key in outbox.items, accepted.key in outbox.items) == (True, not is_steady)
+        await outbox.close()
+
+    run(scenario())
+
+
 @pytest.mark.parametrize(("limit", "value"), [("MAX_FINISHED_ITEMS", 4), ("MAX_FINISHED_BYTES", 4_000)])
 def test_a_flood_of_finished_items_evicts_only_its_own(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int

@@ -1,17 +1,25 @@
 """Typed answers are synced before they are submitted."""
 
+import hashlib
+
 from msgspec.structs import replace
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtWidgets import QPlainTextEdit, QPushButton
 
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.latest_values import ValueWriter, put_value
 from lms_desktop.client.people import people
+from lms_desktop.client.submissions.answer_autosaves import DIVIDER, TypedAnswer
 from lms_desktop.client.submissions.typed_answers import load_typed_answer
+from lms_desktop.client.synced_autosaves import encrypt_value
+from lms_desktop.client.workspaces.state import WorkspaceFile, WorkspaceState
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.school.courses.assignments import RequiredFile, SubmissionType
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.submissions.submissions import list_assignment_submissions
+from lms_desktop.trust.latest_value import KEEP_TTL_S
+from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import sign_in
 from tests.e2e.workspaces.test_workspaces import save
 from tests.views.actor import Actor
@@ -128,3 +136,30 @@ def test_workspace_can_be_opened_after_the_assignment_asks_for_text(open_app: Op
     navigate(zofia, "assignment", assignment)
     zofia.wait_for_text("Your saved work is ready to open")
     assert zofia.find("workspace.open").isEnabled()
+
+
+def test_student_reviews_saves_that_arrived_after_a_reset(open_app: OpenApp) -> None:
+    zofia = open_app("A").sign_in("zofia")
+    assignment = start_typing(zofia)
+    zofia.wait_for_text("Saved. You can continue on any computer.")
+    session = zofia.window.session
+    row = zofia.run(course.get_assignment(session, assignment))
+    file = WorkspaceFile(
+        FileEntry("notes.txt", 0, hashlib.sha256().digest()), (7, 1), now_ms(), None, bytes(32)
+    )
+    for content in (TypedAnswer("Jupiter", ((7, 1),)), WorkspaceState().advance([file], (7, 1), now_ms())):
+        writer = ValueWriter(session=session, topic=content.TYPE, subject=assignment, ttl_s=KEEP_TTL_S)
+        value = zofia.run(writer.sign(zofia.run(encrypt_value(session, row, content))))
+        zofia.run(put_value(session, value.quarantined()))
+    sign_out(zofia, "Not submitted yet")
+    navigate(zofia.sign_in("zofia"), "assignment", assignment)
+    zofia.wait_for_text("Text saved with your old passphrase")
+    zofia.press("answer.review")
+    zofia.press("quarantine.ok")
+    zofia.wait_for_text("Your answer has several versions")
+    assert zofia.find("submission.answer").property("plainText") == f"Mars and Venus{DIVIDER}Jupiter"
+    zofia.wait_for_text("Files saved with your old passphrase")
+    zofia.press("workspace.review")
+    assert "notes.txt" in zofia.dialog("quarantine").findChildren(QPlainTextEdit)[0].toPlainText()
+    zofia.press("quarantine.delete")
+    zofia.wait_until(lambda: "old passphrase" not in zofia.visible_text(zofia.page))

@@ -344,6 +344,8 @@ def _describe_arrival(attempt: ScoredAttempt, zone: str) -> list[str]:
         notes.append(_("This attempt has other versions. Compare them in the list above."))
     if version.submission is not None and version.submission.is_collected:
         notes.append(_("Collected from the student's autosave."))
+    if version.save.is_quarantined:
+        notes.append(_("Saved with the student's old passphrase, and received after the reset."))
     if version.is_displaced:
         notes.append(_("Late: these were not the last answers received before the deadline."))
     elif version.is_late and history.deadline is not None:

@@ -399,7 +399,12 @@ class StudentMonitor(QWidget):
         ]
         if not all(item.state.is_settled for item in await collect_attempts(session, quiz, attempts)):
             report_waiting(self._page)
-        if missing := [names[history.row.student] for history in attempts if not history.versions]:
+        missing = [
+            names[history.row.student]
+            for history in attempts
+            if not any(version.is_collectable for version in history.versions)
+        ]
+        if missing:
             raise InvalidInputError(
                 _("No saved answers were found for {names}.").format(names=", ".join(missing)),
                 hint=_("Turn on the computers that they used."),
