@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import signin
+from lms_desktop.client.courses import course
 from lms_desktop.client.latest_values import read_values
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.quizzes.attempt import AttemptState, resume_attempt, start_attempt
@@ -124,6 +125,24 @@ def test_interrupted_submission_is_kept_while_cluster_time_stands_still(
         prepared = await submit.prepare_submission(student, assignment=room.assignment, paths=[essay])
         upload = await submit._record_upload(student, room.assignment, prepared, "")
         assert await submit.list_pending_uploads(student) == (upload,)
+
+    asyncio.run(run())
+
+
+def test_earlier_version_does_not_hide_one_queued_on_a_slow_clock(
+    room: Classroom, clock: Path, tmp_path: Path
+) -> None:
+    async def run() -> None:
+        student = room.students[0]
+        essay = tmp_path / "essay.txt"
+        essay.write_text(TEXT)
+        await submit_file(student, room.assignment, essay)
+        await power_cycle(room, clock, -TWELVE_YEARS)
+        prepared = await submit.prepare_submission(student, assignment=room.assignment, paths=[essay])
+        upload = await submit._record_upload(student, room.assignment, prepared, "")
+        await course.archive_assignment(room.instructor, assignment=room.assignment)
+        item = await submit._encrypt_and_queue(student, upload, None)
+        assert not await submit._is_superseded(student, room.assignment, item)
 
     asyncio.run(run())
 

@@ -171,7 +171,7 @@ class AnswerAutosave:
         """Replace the text, which is then saved in the background. See `TypedAnswer` for `submitted`."""
         if text != self.answer.text:
             clock = dict(self.answer.clock)
-            now = int(time.time() * 1000) + self._ahead_ms
+            now = max(int(time.time() * 1000) + self._ahead_ms, self._log_time + 1)
             clock[self._replica] = clock.get(self._replica, 0) + 1
             self._set(
                 TypedAnswer(

@@ -495,7 +495,7 @@ async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
     for item in await session.outbox():
         if item.state is ItemState.REJECTED and item.kind == Submission.KIND:
             assignment = await get_outbox_assignment(session, item)
-            if assignment is not None and not await has_submitted_since(session, assignment, item.queued_ms):
+            if assignment is not None and not await _is_superseded(session, assignment, item):
                 rejected.append(item)
     return tuple(rejected)
 
@@ -730,6 +730,13 @@ async def has_submitted_since(session: Session, assignment: int, queued_ms: int)
     """Return whether the ledger has a version that the student queued at or after this cluster time."""
     rows = await session.query(list_submission_versions, assignment, session.person.number, ())
     return any(row.queued_at == queued_ms or _plausible_queue_time(row) >= queued_ms for row in rows)
+
+
+async def _is_superseded(session: Session, assignment: int, item: OutboxItem) -> bool:
+    """Go by the submission's own time, which is cluster time. The outbox notes that of the local clock."""
+    raw = await session.link.call(GetEnvelope(*item.key))
+    queued_ms = decode(Submission, Envelope.parse(raw).body).queued_at if raw else item.queued_ms
+    return await has_submitted_since(session, assignment, queued_ms)
 
 
 def _plausible_queue_time(row: SubmissionRow) -> int:

@@ -257,8 +257,7 @@ class Workspace:
         """Go back to an earlier version. The current one is checkpointed first, so this can be undone."""
         earlier = await storage.read_checkpoint(self.session, checkpoint)
         await storage.fetch_files(self.session, earlier)
-        await self.open()
-        await self.sync(checkpoint=True)
+        await self._checkpoint_current_version()
         async with self._lock:
             dot = self._next_dot()
             now = await self.session.now_ms()
@@ -271,8 +270,7 @@ class Workspace:
         """Merge the `quarantined` saves, or delete them. Merging is undone by restoring a checkpoint."""
         saves = self.quarantined
         if keep:
-            await self.open()
-            await self.sync(checkpoint=True)
+            await self._checkpoint_current_version()
             await self._pull(None, confirmed=[state for _received, state in saves])
             await self.sync()
         else:
@@ -289,6 +287,10 @@ class Workspace:
             digest = (await asyncio.to_thread(hashlib.sha256, data)).digest()
             await asyncio.to_thread(self.folder.write, FileEntry(name, len(data), digest), data, None)
         return path
+
+    async def _checkpoint_current_version(self) -> None:
+        await self.open()
+        await self.sync(checkpoint=True)
 
     async def _read_saved(
         self, *, thorough: bool
