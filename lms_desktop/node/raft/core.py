@@ -453,11 +453,12 @@ class Raft:
         self.log.compact(base)
 
     def _on_message_progress(self, event: MessageProgress) -> None:
+        until = self._now + self._settings.long_message_ms
         if self._leader_state is None:
             if event.is_incoming and event.machine == self.leader:
-                self._election.record_leader_contact(self._now)
+                self._election.record_leader_contact(until)
         elif not event.is_incoming and event.machine in self._leader_state.peers:
-            self._leader_state.peers[event.machine].last_contact = self._now
+            self._leader_state.peers[event.machine].receiving_until = until
 
     def _on_unreachable(self, machine: int) -> None:
         if self._leader_state is None:

@@ -66,6 +66,7 @@ class Progress:
         inflight: (last index, payload bytes) of each unacknowledged batch. Empty except in REPLICATE.
         inflight_bytes: The sum of the sizes in `inflight`.
         last_contact: Monotonic time of the last reply, in milliseconds.
+        receiving_until: Until this time, CheckQuorum counts the peer as busy receiving a long message.
         round: The highest heartbeat round that the peer has echoed.
         sent_commit: The commit index last sent to the peer.
         min_match: What the peer acknowledged in earlier terms and boots.
@@ -81,6 +82,7 @@ class Progress:
         "match_index",
         "min_match",
         "next_index",
+        "receiving_until",
         "round",
         "sent_commit",
         "state",
@@ -94,6 +96,7 @@ class Progress:
         self.inflight: deque[tuple[int, int]] = deque()
         self.inflight_bytes = 0
         self.last_contact = now
+        self.receiving_until = 0
         self.round = 0
         self.sent_commit = 0
         self.min_match = min_match
@@ -271,7 +274,10 @@ class Leader:
 
     def has_quorum(self, now: int) -> bool:
         """Return whether a quorum has responded within the election timeout (CheckQuorum, §6.2)."""
-        contacts = [peer.last_contact if peer.is_intact else 0 for peer in self._voter_progress()]
+        contacts = [
+            max(peer.last_contact, peer.receiving_until) if peer.is_intact else 0
+            for peer in self._voter_progress()
+        ]
         if self.is_voter:
             contacts.append(now)
         return now - quorum_value(contacts) <= self._settings.election_ms

@@ -38,6 +38,7 @@ class RaftSettings(Struct, frozen=True):
 
     heartbeat_ms: int = 150  # Three heartbeats fit in the minimum election timeout.
     election_ms: int = 500  # The timeout is randomised between this and twice this.
+    long_message_ms: int = 2_000  # Extra silence allowed within a long message, while TCP recovers from loss.
     commit_notice_ms: int = 10  # Longest delay before idle followers are sent a new commit index.
     max_batch_entries: int = 256
     max_batch_bytes: int = 256 * 1024
@@ -145,8 +146,8 @@ class ReadIndex(Struct, frozen=True):
 class MessageProgress(Struct, frozen=True):
     """Part of a long message has arrived from `machine` or, unless `is_incoming`, has reached it.
 
-    Heartbeats wait behind such a message, so this restarts the election and CheckQuorum timers instead. It
-    confirms no read, and so affects only liveness.
+    Heartbeats wait behind such a message, so this restarts the election and CheckQuorum timers instead,
+    with `RaftSettings.long_message_ms` to spare. It confirms no read, and so affects only liveness.
     """
 
     machine: int
