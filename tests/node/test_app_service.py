@@ -5,6 +5,7 @@ import random
 import threading
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -14,7 +15,7 @@ from lms_desktop.node.outbox.dispatcher import GAP_TIMEOUT_MS
 from lms_desktop.node.outbox.outbox import Outbox, OutboxError
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.protocol.peers import Message, SignReceipt, StoreBlob
+from lms_desktop.protocol.peers import ForwardedCommands, Message, SignReceipt, StoreBlob
 from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
@@ -498,5 +499,32 @@ def test_pushed_chunks_must_belong_to_the_commands_blob(tmp_path: Path) -> None:
                     await node.endpoint.transport.request(storage_node.number, request, WAIT_S)
                 assert raised.value.code != "failed"
                 assert storage_node.store.chunk(chunk_hash(data)) is None
+
+    run(scenario())
+
+
+def test_commands_are_not_forwarded_again_while_they_cross_a_slow_link(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, timeouts=Timeouts(proposal_retry_s=0.01)) as nodes:
+            node = await nodes.follower()
+            transport = node.endpoint.transport
+            send = transport.send
+            forwarded: list[Message] = []
+
+            def hold_commands(machine: int, message: Message) -> bool:
+                if not isinstance(message, ForwardedCommands):
+                    return send(machine, message)
+                forwarded.append(message)
+                return True
+
+            with patch.multiple(transport, send=hold_commands, is_sending=lambda _: True):
+                command = small_command(nodes.school, nodes.school.alice, 1)
+                await node.work._dispatcher.submit(command.raw, None, "")
+                await eventually(lambda: forwarded)
+                await asyncio.sleep(0.05)
+                for _ in range(3):
+                    node.work._dispatcher._tick()
+                    await asyncio.sleep(0.05)
+                assert len(forwarded) == 1
 
     run(scenario())

@@ -239,8 +239,7 @@ class Raft:
             case ProposeConfiguration():
                 self._propose_configuration(event)
             case SetClock(timestamp, payload):
-                if self._leader_state is not None and self._leader_state.transferee is None:
-                    self.log.append_proposals(self.term, [(EntryType.CLOCK, timestamp, payload)])
+                self._set_clock(timestamp, payload)
             case Compacted(base):
                 self._on_compacted(base)
             case SegmentsFetched():
@@ -436,6 +435,10 @@ class Raft:
         )
         if isinstance(result, Appended):
             self._replica.add_configuration(result.first_index, event.configuration)
+
+    def _set_clock(self, timestamp: int, payload: bytes) -> None:
+        if self._leader_state is not None and self._leader_state.transferee is None:
+            self.log.append_proposals(self.term, [(EntryType.CLOCK, timestamp, payload)])
 
     def _on_persisted(self, seq: int) -> None:
         if seq > self._seq:

@@ -20,7 +20,7 @@ from lms_desktop.node.transport.parts import (
     ProgressDeadline,
     decode_part,
 )
-from lms_desktop.node.transport.sockets import Context, HighWater, connect_dealer, try_send
+from lms_desktop.node.transport.sockets import ConnectionLimits, Context, connect_dealer, try_send
 from lms_desktop.protocol.consensus import AppendEntries, InstallSegments, TimeoutNow
 from lms_desktop.protocol.latest_values import FetchValues, GetValues, ListValueChanges
 from lms_desktop.protocol.peers import (
@@ -58,8 +58,9 @@ from lms_desktop.system.zmq_loop import SocketReader, socket_events
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.wire import WireError, decode
 
-CONSENSUS_HIGH_WATER: Final = (64, SEND_HIGH_WATER)
-FILES_HIGH_WATER: Final = (8, SEND_HIGH_WATER)
+CONSENSUS_LIMITS: Final = ConnectionLimits(64, SEND_HIGH_WATER)
+FILES_LIMITS: Final = ConnectionLimits(8, SEND_HIGH_WATER, dead_after_ms=15_000)
+"""On a congested link, one packet can be lost several times in a row."""
 MAX_OUTBOUND_REQUESTS: Final = 64
 CONNECT_POLL_S: Final = 0.01
 CONSENSUS_PART_BYTES: Final = 4 << 10
@@ -121,11 +122,11 @@ class _Dealer:
         keys: CurveKeys,
         server_key: bytes,
         address: str,
-        high_water: HighWater,
+        limits: ConnectionLimits,
         on_frames: Callable[[list[bytes]], None],
     ) -> None:
         self.address = address
-        self.socket = connect_dealer(context, keys, server_key, address, high_water=high_water, probe=True)
+        self.socket = connect_dealer(context, keys, server_key, address, limits=limits, probe=True)
         self._on_frames = on_frames
         self._reader = SocketReader(asyncio.get_running_loop(), self.socket, self._receive)
 
@@ -165,7 +166,7 @@ class MessageClient:
         timeouts: Timeouts,
         on_progress: Callable[[], None],
     ) -> None:
-        self.dealer = _Dealer(context, keys, server_key, address, CONSENSUS_HIGH_WATER, self._receive)
+        self.dealer = _Dealer(context, keys, server_key, address, CONSENSUS_LIMITS, self._receive)
         self.channel = Channel(self.dealer.write, timeouts, CONSENSUS_PART_BYTES)
         self._on_progress = on_progress
 
@@ -242,7 +243,7 @@ class RpcClient:
         self._last_header = b""
         self._pending: dict[int, _PeerCall] = {}
         self._last_call_id = 0
-        self.dealer = _Dealer(context, keys, server_key, address, FILES_HIGH_WATER, self._receive)
+        self.dealer = _Dealer(context, keys, server_key, address, FILES_LIMITS, self._receive)
         self._channel = Channel(self.dealer.write, timeouts, is_wanted=self._pending.__contains__)
         self._monitor = self.dealer.socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
         self._monitor_reader = SocketReader(self._loop, self._monitor, self._on_disconnect)

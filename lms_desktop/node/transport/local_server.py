@@ -22,7 +22,7 @@ from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.authenticator import LOCAL_DOMAIN
-from lms_desktop.node.transport.sockets import NOBLOCK, SNDMORE, Context, RouterSocket
+from lms_desktop.node.transport.sockets import NOBLOCK, SNDMORE, ConnectionLimits, Context, RouterSocket
 from lms_desktop.protocol.local import (
     MAX_REPLIES_PER_FRAME,
     MAX_REPLY_BYTES,
@@ -79,8 +79,9 @@ class LocalServer:
         self.dropped: Counter[str] = Counter()
         """The number of invalid frames received, by reason."""
         self._sender = b""
+        limits = ConnectionLimits(HIGH_WATER_MARK, HIGH_WATER_MARK)
         self._listener = RouterSocket(
-            context, loop, keys, LOCAL_DOMAIN, "tcp://127.0.0.1:*", HIGH_WATER_MARK, self._receive
+            context, loop, keys, LOCAL_DOMAIN, "tcp://127.0.0.1:*", limits, self._receive
         )
         self.port = int(self._listener.address.rpartition(":")[2])
         self.register(Subscribe, lambda _: None)

@@ -32,8 +32,8 @@ from lms_desktop.node.machine.runtime import Listeners, cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.authenticator import FILES_DOMAIN, PEER_DOMAIN, Authenticator
 from lms_desktop.node.transport.clients import (
-    CONSENSUS_HIGH_WATER,
-    FILES_HIGH_WATER,
+    CONSENSUS_LIMITS,
+    FILES_LIMITS,
     MessageClient,
     RpcClient,
     is_bulk,
@@ -319,13 +319,13 @@ class PeerTransport:
         Raises:
             PortInUseError: An endpoint cannot be bound.
         """
-        for name, domain, address, high_water in (
-            (CONSENSUS, PEER_DOMAIN, consensus, CONSENSUS_HIGH_WATER),
-            (FILES, FILES_DOMAIN, files, FILES_HIGH_WATER),
+        for name, domain, address, limits in (
+            (CONSENSUS, PEER_DOMAIN, consensus, CONSENSUS_LIMITS),
+            (FILES, FILES_DOMAIN, files, FILES_LIMITS),
         ):
             keys = self._identity.curve
             receive = partial(self._receive, name)
-            listener = RouterSocket(self.context, self._loop, keys, domain, address, high_water, receive)
+            listener = RouterSocket(self.context, self._loop, keys, domain, address, limits, receive)
             self._channels[name] = ChannelTable(listener.write, self.timeouts)
             self._listeners[name] = listener
             self._addresses[name] = listener.address

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import cast
+from typing import NamedTuple, cast
 
 import zmq
 
@@ -18,8 +18,20 @@ MAX_FRAMES = 3
 NOBLOCK = int(zmq.NOBLOCK)  # Plain ints, because combining pyzmq's enum flags costs microseconds.
 SNDMORE = int(zmq.SNDMORE) | NOBLOCK
 Context = zmq.Context[zmq.Socket[bytes]]
-HighWater = int | tuple[int, int]
-"""The maximum number of queued messages: in each direction, or (incoming, outgoing)."""
+
+
+class ConnectionLimits(NamedTuple):
+    """The limits of each connection of a socket.
+
+    Attributes:
+        incoming: The maximum number of queued incoming messages (ZeroMQ's high-water mark).
+        outgoing: The same for outgoing messages.
+        dead_after_ms: How long TCP retransmits without an acknowledgement before it closes the connection.
+    """
+
+    incoming: int
+    outgoing: int
+    dead_after_ms: int = 6_000
 
 
 def bind_router(
@@ -28,7 +40,7 @@ def bind_router(
     domain: bytes,
     address: str,
     *,
-    high_water: HighWater,
+    limits: ConnectionLimits,
 ) -> zmq.Socket[bytes]:
     """Bind a CURVE ROUTER that is authenticated by the context's ZAP handler.
 
@@ -37,13 +49,13 @@ def bind_router(
         keys: The server's key pair.
         domain: The ZAP domain.
         address: A ZeroMQ endpoint, such as `tcp://127.0.0.1:*`.
-        high_water: The queue limits of each connection.
+        limits: Those of each connection.
 
     Raises:
         PortInUseError: The address cannot be bound.
     """
     socket = context.socket(zmq.ROUTER)
-    _set_common_options(socket, high_water)
+    _set_common_options(socket, limits)
     socket.setsockopt(zmq.ROUTER_MANDATORY, 1)
     socket.setsockopt(zmq.ROUTER_HANDOVER, 0)
     socket.setsockopt(zmq.CURVE_SERVER, 1)
@@ -72,7 +84,7 @@ def connect_dealer(
     server_key: bytes,
     address: str,
     *,
-    high_water: HighWater,
+    limits: ConnectionLimits,
     probe: bool = False,
 ) -> zmq.Socket[bytes]:
     """Connect a CURVE DEALER that reconnects with exponential backoff.
@@ -82,14 +94,14 @@ def connect_dealer(
         keys: The client's key pair.
         server_key: The server's pinned public key.
         address: A ZeroMQ endpoint. Peers report their own addresses, so it may be invalid.
-        high_water: The queue limits.
+        limits: Those of the connection.
         probe: Start each new connection with an empty message.
 
     Raises:
         PeerError: With code `unreachable` if the address is invalid.
     """
     socket = context.socket(zmq.DEALER)
-    _set_common_options(socket, high_water)
+    _set_common_options(socket, limits)
     socket.setsockopt(zmq.IMMEDIATE, 1)
     socket.setsockopt(zmq.PROBE_ROUTER, int(probe))
     socket.setsockopt(zmq.RECONNECT_IVL, 200)
@@ -110,23 +122,22 @@ def connect_dealer(
     return socket
 
 
-def _set_common_options(socket: zmq.Socket[bytes], high_water: HighWater) -> None:
+def _set_common_options(socket: zmq.Socket[bytes], limits: ConnectionLimits) -> None:
     """Set size limits, queue limits and timeouts.
 
     Dead peers are detected with TCP keepalive, because ZeroMQ heartbeats can abort the process on an
     assertion in libzmq 4.3.5.
     """
-    incoming, outgoing = (high_water, high_water) if isinstance(high_water, int) else high_water
     socket.setsockopt(zmq.LINGER, 0)
     socket.setsockopt(zmq.MAXMSGSIZE, MAX_ENCRYPTED_BYTES)
-    socket.setsockopt(zmq.SNDHWM, outgoing)
-    socket.setsockopt(zmq.RCVHWM, incoming)
+    socket.setsockopt(zmq.SNDHWM, limits.outgoing)
+    socket.setsockopt(zmq.RCVHWM, limits.incoming)
     socket.setsockopt(zmq.HANDSHAKE_IVL, 15_000)  # Several round trips, perhaps over a congested link.
     socket.setsockopt(zmq.TCP_KEEPALIVE, 1)
     socket.setsockopt(zmq.TCP_KEEPALIVE_IDLE, 2)
     socket.setsockopt(zmq.TCP_KEEPALIVE_INTVL, 2)
     socket.setsockopt(zmq.TCP_KEEPALIVE_CNT, 2)
-    socket.setsockopt(zmq.TCP_MAXRT, 6_000)
+    socket.setsockopt(zmq.TCP_MAXRT, limits.dead_after_ms)
 
 
 def receive_two_frames(socket: zmq.Socket[bytes]) -> tuple[bytes, bytes] | None:
@@ -171,7 +182,7 @@ class RouterSocket:
         keys: CurveKeys,
         domain: bytes,
         address: str,
-        high_water: HighWater,
+        limits: ConnectionLimits,
         on_readable: Callable[["RouterSocket"], None],
     ) -> None:
         self._loop = loop
@@ -179,15 +190,13 @@ class RouterSocket:
         self._context = context
         self._keys = keys
         self._domain = domain
-        self._high_water = high_water
+        self._limits = limits
         self._bind_lock = asyncio.Lock()
         self._open(address)
         self.address = cast(bytes, self.socket.getsockopt(zmq.LAST_ENDPOINT)).rstrip(b"\0").decode("ascii")
 
     def _open(self, address: str) -> None:
-        self.socket = bind_router(
-            self._context, self._keys, self._domain, address, high_water=self._high_water
-        )
+        self.socket = bind_router(self._context, self._keys, self._domain, address, limits=self._limits)
         self._is_discarding = False
         self._reader = SocketReader(self._loop, self.socket, self._read_next)
 

@@ -17,7 +17,13 @@ import msgspec
 import zmq
 
 from lms_desktop.node.transport.authenticator import WORKER_DOMAIN, Authenticator
-from lms_desktop.node.transport.sockets import Context, bind_router, receive_two_frames, try_send
+from lms_desktop.node.transport.sockets import (
+    ConnectionLimits,
+    Context,
+    bind_router,
+    receive_two_frames,
+    try_send,
+)
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, WorkerCommand, WorkerConfig, WorkerReport
 from lms_desktop.system.subprocesses import (
     start_subprocess,
@@ -60,7 +66,11 @@ class WorkerProcess:
         self._keys = CurveKeys.generate()
         server_keys = CurveKeys.generate()
         self._socket = bind_router(
-            context, server_keys, WORKER_DOMAIN, "tcp://127.0.0.1:*", high_water=HIGH_WATER_MARK
+            context,
+            server_keys,
+            WORKER_DOMAIN,
+            "tcp://127.0.0.1:*",
+            limits=ConnectionLimits(HIGH_WATER_MARK, HIGH_WATER_MARK),
         )
         endpoint = self._socket.getsockopt(zmq.LAST_ENDPOINT)
         assert isinstance(endpoint, bytes)

@@ -1,8 +1,11 @@
 """The leader's flow control, and recovery from lost messages and connections."""
 
+import pytest
+
 from lms_desktop.node.raft.replication import ProgressState
 from lms_desktop.node.raft.types import (
     Appended,
+    MessageProgress,
     ProposeConfiguration,
     RaftRole,
     RaftSettings,
@@ -176,3 +179,18 @@ def test_leader_survives_reset_of_all_incoming_connections() -> None:
         cluster.run(1000)
     assert cluster.leaders() == [1]
     assert leader.term == term
+
+
+@pytest.mark.parametrize("is_advancing", [True, False])
+def test_long_append_stands_in_for_heartbeats(is_advancing: bool) -> None:
+    """The opposite direction, such as a follower's forwarded commands, proves nothing about the leader."""
+    cluster = Cluster()
+    cluster.elect(1)
+    for _ in range(5):
+        for follower in (2, 3):
+            cluster.step(1, MessageProgress(follower, is_incoming=not is_advancing))
+            cluster.step(follower, MessageProgress(1, is_incoming=is_advancing))
+        cluster.idle(1500)
+    assert [node.leader for node in cluster.nodes.values()] == [1 if is_advancing else None] * 3
+    cluster.idle(2000)
+    assert [node.leader for node in cluster.nodes.values()] == [None] * 3

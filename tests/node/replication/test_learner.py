@@ -594,3 +594,20 @@ def test_malformed_pull_requests_are_rejected(tmp_path: Path) -> None:
                 assert raised.value.code == "malformed"
 
     run(main)
+
+
+def test_learner_leaves_a_workstation_that_stalls_its_reply(tmp_path: Path) -> None:
+    timeouts = Timeouts(replication_request_timeout_s=600.0, replication_relay_timeout_s=0.2)
+
+    async def main() -> None:
+        async with learner_cluster(tmp_path, 2, timeouts=timeouts) as cluster:
+            await cluster.wait_for_applied(await cluster.write())
+            node, staller = (cluster.nodes[number] for number in cluster.learners)
+            await node.client.close()
+            staller.endpoint.transport.on_request(
+                PullEntries, lambda *_: asyncio.sleep(600, PullRedirect(()))
+            )
+            await asyncio.wait_for(node.client._replicate_from(staller.number), WAIT_S)
+            assert staller.number in node.client._backoff_until
+
+    run(main)

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.replication import segment_download
 from lms_desktop.node.replication.segment_download import SegmentFetcher, SegmentServer
@@ -329,3 +330,22 @@ async def test_node_that_missed_purge_keeps_its_applied_state(tmp_path: Path, wh
         }
         for storage in (local, remote):
             storage.close()
+
+
+@async_test
+async def test_download_waits_for_a_source_that_was_cut_off(tmp_path: Path) -> None:
+    timeouts = Timeouts(segment_stall_timeout_s=0.0, segment_peer_backoff_s=0.1)
+    async with segment_peers(tmp_path, 2, timeouts=timeouts) as (endpoints, storages):
+        server = SegmentServer(storages[1], endpoints[1].transport)
+        failures = iter(range(3))
+
+        async def fail_at_first(sender: Sender, request: GetSegmentPayloads) -> Any:
+            if next(failures, None) is not None:
+                raise PeerError("unreachable", "The link is down")
+            return await server._serve_payloads(sender, request)
+
+        endpoints[1].transport.on_request(GetSegmentPayloads, fail_at_first)
+        downloader = Downloader(endpoints[0], storages[0], [2])
+        await downloader.download_all()
+        assert not downloader.failures
+        await downloader.fetcher.close()

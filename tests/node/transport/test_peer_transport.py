@@ -21,7 +21,7 @@ from lms_desktop.node.transport.peer_transport import (
     WRONG_EPOCH,
     Sender,
 )
-from lms_desktop.node.transport.sockets import bind_router, connect_dealer
+from lms_desktop.node.transport.sockets import ConnectionLimits, bind_router, connect_dealer
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import ForwardedCommands, GetKnownBoot, GetSponsor, KnownBoot, Peer
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Request
@@ -68,7 +68,9 @@ async def send_until_delivered(sender: Endpoint, to: Endpoint, inbox: Inbox, val
 
 def raw_connection(to: Endpoint, keys: CurveKeys, *, files: bool = False) -> zmq.Socket[bytes]:
     port = to.files_port if files else to.port
-    return connect_dealer(to.context, keys, to.identity.curve.public, f"tcp://127.0.0.1:{port}", high_water=8)
+    return connect_dealer(
+        to.context, keys, to.identity.curve.public, f"tcp://127.0.0.1:{port}", limits=ConnectionLimits(8, 8)
+    )
 
 
 async def push(socket: zmq.Socket[bytes], frames: Sequence[bytes]) -> None:
@@ -174,7 +176,7 @@ def test_missing_zap_handler_admits_nobody(enforced: bool) -> None:
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     keys = CurveKeys.generate()
     if enforced:
-        server = bind_router(context, keys, PEER_DOMAIN, "tcp://127.0.0.1:*", high_water=8)
+        server = bind_router(context, keys, PEER_DOMAIN, "tcp://127.0.0.1:*", limits=ConnectionLimits(8, 8))
     else:
         server = context.socket(zmq.ROUTER)
         server.setsockopt(zmq.CURVE_SERVER, 1)
@@ -184,7 +186,11 @@ def test_missing_zap_handler_admits_nobody(enforced: bool) -> None:
     address = server.getsockopt(zmq.LAST_ENDPOINT)
     assert isinstance(address, bytes)
     client = connect_dealer(
-        context, CurveKeys.generate(), keys.public, address.rstrip(b"\0").decode(), high_water=8
+        context,
+        CurveKeys.generate(),
+        keys.public,
+        address.rstrip(b"\0").decode(),
+        limits=ConnectionLimits(8, 8),
     )
     connected = client.poll(1_000 if enforced else 90_000, zmq.POLLOUT)
     assert bool(connected) is not enforced
@@ -537,7 +543,7 @@ def test_port_in_use_error_names_port() -> None:
                     node1.identity.curve,
                     PEER_DOMAIN,
                     f"tcp://127.0.0.1:{node1.port}",
-                    high_water=8,
+                    limits=ConnectionLimits(8, 8),
                 )
             assert str(node1.port) in str(failure.value)
             assert "--port" in failure.value.hint

@@ -11,7 +11,14 @@ import zmq
 from zmq.utils.monitor import parse_monitor_message
 
 from lms_desktop.node.transport.authenticator import LOCAL_DOMAIN, PEER_DOMAIN, AllowList, Authenticator
-from lms_desktop.node.transport.sockets import NOBLOCK, Context, bind_router, connect_dealer, try_send
+from lms_desktop.node.transport.sockets import (
+    NOBLOCK,
+    ConnectionLimits,
+    Context,
+    bind_router,
+    connect_dealer,
+    try_send,
+)
 from lms_desktop.system.zmq_loop import SocketReader, socket_events
 from lms_desktop.trust.primitives import CurveKeys
 from tests.node.endpoints import LOOPBACK_ANY_PORT, now_ms
@@ -50,8 +57,16 @@ def test_unknown_zap_domain_is_rejected_for_allowed_key(domain: bytes, admitted:
 
     async def main() -> None:
         async with authenticated_context() as context:
-            server = bind_router(context, SERVER, domain, LOOPBACK_ANY_PORT, high_water=HIGH_WATER)
-            client = connect_dealer(context, CLIENT, SERVER.public, endpoint(server), high_water=HIGH_WATER)
+            server = bind_router(
+                context, SERVER, domain, LOOPBACK_ANY_PORT, limits=ConnectionLimits(HIGH_WATER, HIGH_WATER)
+            )
+            client = connect_dealer(
+                context,
+                CLIENT,
+                SERVER.public,
+                endpoint(server),
+                limits=ConnectionLimits(HIGH_WATER, HIGH_WATER),
+            )
             monitor = client.get_monitor_socket(
                 zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_HANDSHAKE_FAILED_AUTH
             )
@@ -67,8 +82,20 @@ def test_router_reports_undeliverable_messages() -> None:
 
     async def main() -> None:
         async with authenticated_context() as context:
-            server = bind_router(context, SERVER, PEER_DOMAIN, LOOPBACK_ANY_PORT, high_water=HIGH_WATER)
-            client = connect_dealer(context, CLIENT, SERVER.public, endpoint(server), high_water=HIGH_WATER)
+            server = bind_router(
+                context,
+                SERVER,
+                PEER_DOMAIN,
+                LOOPBACK_ANY_PORT,
+                limits=ConnectionLimits(HIGH_WATER, HIGH_WATER),
+            )
+            client = connect_dealer(
+                context,
+                CLIENT,
+                SERVER.public,
+                endpoint(server),
+                limits=ConnectionLimits(HIGH_WATER, HIGH_WATER),
+            )
             await eventually(lambda: try_send(client, [b"here I am"]))
             await eventually(lambda: server.poll(0))
             route = server.recv_multipart()[0]
@@ -118,9 +145,13 @@ def test_nothing_is_queued_for_offline_peer() -> None:
         async with authenticated_context() as context:
             with socket.create_server(("127.0.0.1", 0)) as placeholder:
                 address = f"tcp://127.0.0.1:{placeholder.getsockname()[1]}"
-            client = connect_dealer(context, CLIENT, SERVER.public, address, high_water=HIGH_WATER)
+            client = connect_dealer(
+                context, CLIENT, SERVER.public, address, limits=ConnectionLimits(HIGH_WATER, HIGH_WATER)
+            )
             assert not any(try_send(client, [b"stale"]) for _ in range(HIGH_WATER))
-            server = bind_router(context, SERVER, PEER_DOMAIN, address, high_water=HIGH_WATER)
+            server = bind_router(
+                context, SERVER, PEER_DOMAIN, address, limits=ConnectionLimits(HIGH_WATER, HIGH_WATER)
+            )
             await eventually(lambda: socket_events(client) & zmq.POLLOUT)
             assert try_send(client, [b"fresh"])
             await eventually(lambda: server.poll(0))
@@ -135,9 +166,17 @@ def test_wrong_server_key_causes_no_reconnect_storm() -> None:
 
     async def main() -> None:
         async with authenticated_context() as context:
-            server = bind_router(context, SERVER, PEER_DOMAIN, LOOPBACK_ANY_PORT, high_water=HIGH_WATER)
+            server = bind_router(
+                context,
+                SERVER,
+                PEER_DOMAIN,
+                LOOPBACK_ANY_PORT,
+                limits=ConnectionLimits(HIGH_WATER, HIGH_WATER),
+            )
             wrong = CurveKeys.generate().public
-            client = connect_dealer(context, CLIENT, wrong, endpoint(server), high_water=HIGH_WATER)
+            client = connect_dealer(
+                context, CLIENT, wrong, endpoint(server), limits=ConnectionLimits(HIGH_WATER, HIGH_WATER)
+            )
             monitor = client.get_monitor_socket(zmq.EVENT_CONNECT_RETRIED)
             pauses: list[int] = []
             while len(pauses) < 3:
@@ -154,8 +193,20 @@ def test_tcp_keepalive_replaces_zeromq_heartbeats() -> None:
 
     async def main() -> None:
         async with authenticated_context() as context:
-            server = bind_router(context, SERVER, PEER_DOMAIN, LOOPBACK_ANY_PORT, high_water=HIGH_WATER)
-            client = connect_dealer(context, CLIENT, SERVER.public, endpoint(server), high_water=HIGH_WATER)
+            server = bind_router(
+                context,
+                SERVER,
+                PEER_DOMAIN,
+                LOOPBACK_ANY_PORT,
+                limits=ConnectionLimits(HIGH_WATER, HIGH_WATER),
+            )
+            client = connect_dealer(
+                context,
+                CLIENT,
+                SERVER.public,
+                endpoint(server),
+                limits=ConnectionLimits(HIGH_WATER, HIGH_WATER),
+            )
             for peer in (server, client):
                 assert peer.getsockopt(zmq.HEARTBEAT_IVL) == 0
                 assert peer.getsockopt(zmq.TCP_KEEPALIVE) == 1
