@@ -34,7 +34,7 @@ PROTOCOLS: Final = (1, 2)
 """The lowest and highest supported versions of the peer protocol."""
 PARTS_PROTOCOL: Final = 2
 """The first version in which long messages are sent in parts."""
-MAX_PART_BYTES: Final = 16 << 10
+MAX_PART_BYTES: Final = 32 << 10
 GENESIS_EPOCH_ID: Final = bytes(16)
 """The epoch ID of the first epoch, which was not started by a disaster recovery."""
 MAX_TIME_MS: Final = 253_370_764_799_999

@@ -198,6 +198,7 @@ class _PeerCall:
     """A request that awaits its response.
 
     Attributes:
+        deadline: The loop time at which it times out. `timer` follows it lazily, which is much cheaper.
         size: The expected bytes of the request and response, counting only long ones.
         whole_size: How many of those travel whole, and so show no progress.
         allowance: How many more bytes on the connection count as its progress. A peer could otherwise keep it
@@ -206,19 +207,15 @@ class _PeerCall:
     """
 
     response: asyncio.Future[Raw]
-    timer: asyncio.Timeout
     timeout_s: float
+    deadline: float
     on_progress: Callable[[int], None] | None
     size: int
     whole_size: int
     is_sent: bool = False
     allowance: int = 0
     progress: ProgressDeadline | None = None
-
-    def wait_until(self, deadline: float) -> None:
-        """Time out no sooner than `deadline`."""
-        if not self.timer.expired():
-            self.timer.reschedule(max(deadline, self.timer.when() or deadline))
+    timer: asyncio.TimerHandle | None = None
 
 
 class RpcClient:
@@ -281,23 +278,21 @@ class RpcClient:
         is_split = request_size > 0 and header[0] >= PARTS_PROTOCOL
         call = _PeerCall(
             self._loop.create_future(),
-            asyncio.timeout(timeout_s),
             timeout_s,
+            self._loop.time() + timeout_s,
             on_progress,
             size=request_size + response_size,
             whole_size=(0 if is_split else request_size) + (response_size if responds_whole else 0),
         )
         self._pending[call_id] = call
+        call.timer = self._loop.call_at(call.deadline, self._check_deadline, call)
         try:
-            async with call.timer:
-                while not call.response.done() and not self._try_send(call_id, header, body, is_split):
-                    await asyncio.wait([call.response], timeout=CONNECT_POLL_S)
-                response = await call.response
+            while not call.response.done() and not self._try_send(call_id, header, body, is_split):
+                await asyncio.wait([call.response], timeout=CONNECT_POLL_S)
+            response = await call.response
             if on_progress is not None:
                 on_progress(len(response))
             return decode_response(request, response)
-        except TimeoutError:
-            raise self._timeout_error(call) from None
         except WireError as error:
             raise PeerError(
                 BAD_RESPONSE,
@@ -305,6 +300,8 @@ class RpcClient:
                 location=self._address,
             ) from error
         finally:
+            call.timer.cancel()
+            call.response.cancel()
             del self._pending[call_id]
             if is_split:
                 self._channel.cancel(call_id)
@@ -330,9 +327,18 @@ class RpcClient:
         """Allow for the calls that this one may queue behind."""
         call.is_sent = True
         whole_size = sum(other.whole_size for other in self._pending.values())
-        call.wait_until(self._loop.time() + call.timeout_s + whole_size / MIN_LINK_BYTES_PER_S)
+        call.deadline = self._loop.time() + call.timeout_s + whole_size / MIN_LINK_BYTES_PER_S
+        for other in self._pending.values():
+            if other.progress is not None:
+                call.deadline = max(call.deadline, other.progress.at)
         if call.size:  # Short messages overtake long ones.
             call.allowance = ALLOWANCE_FACTOR * sum(other.size for other in self._pending.values())
+
+    def _check_deadline(self, call: _PeerCall) -> None:
+        if self._loop.time() < call.deadline:
+            call.timer = self._loop.call_at(call.deadline, self._check_deadline, call)
+        elif not call.response.done():
+            call.response.set_exception(self._timeout_error(call))
 
     def _timeout_error(self, call: _PeerCall) -> PeerError:
         if call.is_sent:
@@ -382,7 +388,7 @@ class RpcClient:
                 call.allowance -= size
                 call.progress = call.progress or ProgressDeadline(self._timeouts, now)
                 call.progress.extend(size, now)
-                call.wait_until(call.progress.at)
+                call.deadline = max(call.deadline, call.progress.at)
 
     def _on_reply(self, header: bytes, body: bytes) -> None:
         if header != self._last_header:

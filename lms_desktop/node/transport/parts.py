@@ -21,6 +21,7 @@ MAX_WHOLE_BYTES: Final = 4 << 10
 MIN_PART_BYTES: Final = 1_200
 """Fits in one packet."""
 MAX_PARTS_IN_FLIGHT: Final = 32
+MAX_WINDOW_BYTES: Final = 512 << 10
 SEND_HIGH_WATER: Final = 3 * MAX_PARTS_IN_FLIGHT
 """Leaves room for a full window, because ZeroMQ frees a queue's slots in batches."""
 TARGET_DELAY_S: Final = 0.2
@@ -69,7 +70,7 @@ class SendWindow:
         self._base_rtt_s = min(self._base_rtt_s, rtt_s)
         gain = max(-0.5, 1 - (rtt_s - self._base_rtt_s) / TARGET_DELAY_S)
         if gain < 0 or 2 * in_flight >= self.size:  # An unused window says nothing about the link.
-            largest = MAX_PARTS_IN_FLIGHT * self._max_part_bytes
+            largest = min(MAX_PARTS_IN_FLIGHT * self._max_part_bytes, MAX_WINDOW_BYTES)
             self.size = max(MIN_PART_BYTES, min(self.size + gain * size, largest))
 
 
@@ -241,7 +242,9 @@ class Channel:
     def _send_part(self, message: _Outgoing) -> bool:
         number = self._last_number + 1
         header = b"" if message.offset else message.header
-        data = message.body[message.offset : message.offset + self._window.part_bytes]
+        # The first part is short, so that it arrives in time even if the link has just slowed down.
+        size = self._window.part_bytes if message.offset else MIN_PART_BYTES
+        data = message.body[message.offset : message.offset + size]
         part = MessagePart(number, message.key, len(message.body), message.offset, header, data)
         if not self._try_write(encode(part)):
             return False

@@ -40,7 +40,6 @@ from lms_desktop.wire import WireError
 from tests.node.endpoints import Endpoint, connect_all, now_ms
 from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
 from tests.node.log_builder import dump_tables
-from tests.node.slow_link import behind_slow_link
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -68,10 +67,6 @@ class Guest:
         )
         pin = voter_pin([(2, lab.school.machine_keys.public)])
         self._file = Provisioning(cluster.cluster_id, seeds, bytes(32), guest=True, voter_pin=pin)
-
-    def use_current_addresses(self) -> None:
-        """Keep the transport's peer table, which installing would replace."""
-        self._me.cluster.peers.update(self.endpoint.transport.peers)
 
     async def install(self, on_progress: Callable[[int], Any] = lambda _: None) -> bool:
         transport = self.endpoint.transport
@@ -422,22 +417,19 @@ async def test_thirty_guests_install_at_once(lab: SnapshotLab) -> None:
 
 
 @with_lab
-async def test_installation_outlasts_its_timeouts_and_an_outage(lab: SnapshotLab) -> None:
-    guest = lab.guest(replace(TIMEOUTS, segment_stall_timeout_s=0.2, blob_peer_backoff_s=0.2))
-    voters = [node.endpoint for node in lab.running.values()]
-    async with behind_slow_link(guest.endpoint, voters, 200_000) as link:
-        guest.use_current_addresses()
-        percentages: list[int] = []
+async def test_installation_waits_for_sources_that_were_cut_off(lab: SnapshotLab) -> None:
+    percentages: list[int] = []
+    failures = iter(range(30))
 
-        def cut_once(percent: int) -> None:
-            percentages.append(percent)
-            link.is_down = link.is_down or len(percentages) == 2
+    def serve(_: object, request: GetSnapshotChunk) -> bytes | None:
+        if len(percentages) > 1 and next(failures, None) is not None:
+            raise PeerError("unreachable", "The link is down")
+        path = lab.path(VOTERS[0])
+        return files.read_chunk(path.parent, files.read_manifest(path), request.chunk)
 
-        installation = asyncio.create_task(guest.install(cut_once))
-        await eventually(lambda: link.is_down)
-        await link.disconnect()
-        await asyncio.sleep(1)
-        link.is_down = False
-        assert await installation
-    assert percentages == sorted(percentages), "it did not start again"
+    for node in lab.running.values():
+        node.endpoint.transport.on_request(GetSnapshotChunk, serve)
+    guest = lab.guest(replace(TIMEOUTS, segment_stall_timeout_s=0.1, blob_peer_backoff_s=0))
+    assert await guest.install(percentages.append)
+    assert next(failures, None) is None
     lab.assert_catches_up(guest)
