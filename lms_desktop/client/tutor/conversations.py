@@ -218,7 +218,9 @@ async def _download_ciphertexts(session: Session, rows: Sequence[ExchangeRow]) -
         if is_offline:  # The remaining entries are older, and would each wait for a timeout.
             return
         try:
-            raw = await session.link.call(GetCommand(rows[offset].position))
+            raw = await session.link.call(
+                GetCommand(rows[offset].position), timeout_s=session.link.timeouts.download_s
+            )
         except NodeRequestError:
             is_offline = True
             return
