@@ -21,6 +21,7 @@ INTEGRATION_PATHS = (
     "documents/test_preview_content.py",
     "e2e/",
     "gateway/",
+    "node/blobs/test_sharing.py",
     "node/blobs/test_swarm.py",
     "node/consensus/",
     "node/membership/",

@@ -12,6 +12,7 @@ import msgspec
 from lms_desktop import __version__
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.timeouts import ClientTimeouts
+from lms_desktop.client.transfers import ActiveDownloads
 from lms_desktop.i18n import _
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import (
@@ -59,6 +60,7 @@ class Link(ABC):
     def __init__(self, timeouts: ClientTimeouts) -> None:
         self.timeouts = timeouts
         self.node: NodeInfo | None = None
+        self.downloads = ActiveDownloads()
         self._subscribers: list[Subscriber] = []
 
     @property

@@ -8,6 +8,7 @@ from itertools import chain, repeat
 from lms_desktop.errors import translatable
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
+from lms_desktop.node.blobs.chunk_exchange import ClusterView
 from lms_desktop.node.blobs.recently_used import RecentlyUsed
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
@@ -74,14 +75,6 @@ class AppService:
         self._outbox = outbox
         self._tutoring = tutoring
         self._online = online = host.transport.online_peers
-        self._swarm = swarm = Swarm(store, host.transport)
-        self._receipts = ReceiptService(me, host, outbox)
-        self._replicator = replicator = BlobReplicator(
-            me, host, store, swarm, outbox, self._receipts, self._publish_item
-        )
-        self._orphans = OrphanTracker(me, host, outbox, server)
-        self.proposals = ProposalRouter(host)
-        self._dispatcher = OutboxDispatcher(outbox, host, self.proposals, replicator, self._publish_item)
         self._used_courses = RecentlyUsed(me.folder / "used-courses.json", host.clock.utc_ms)
         self._is_laptop = is_laptop
         self._graders = RecentlyUsed(me.folder / "graders.json", host.clock.utc_ms)
@@ -92,6 +85,15 @@ class AppService:
             self._in_transit,
             self._graders.current if is_laptop else tuple,
         )
+        cluster = ClusterView(policy.storage_nodes, policy.has_referrals)
+        self._swarm = swarm = Swarm(store, host.transport, cluster)
+        self._receipts = ReceiptService(me, host, outbox)
+        self._replicator = replicator = BlobReplicator(
+            me, host, store, swarm, outbox, self._receipts, self._publish_item
+        )
+        self._orphans = OrphanTracker(me, host, outbox, server)
+        self.proposals = ProposalRouter(host)
+        self._dispatcher = OutboxDispatcher(outbox, host, self.proposals, replicator, self._publish_item)
         self._was_storage_node = policy.is_storage_node()
         self._cache = cache = BlobCache(store, host.transport, policy)
         self.reconciler = BlobReconciler(
@@ -196,6 +198,7 @@ class AppService:
         server.register(
             local.FetchChunk, lambda request: self._swarm.fetch_chunk(request.digest, self._online)
         )
+        server.register(local.GetChunkProgress, lambda request: self._swarm.chunks.progress(request.digest))
         server.register(local.ListStorageSpace, lambda _request: self._replicator.free_space())
 
     def _entry(self, request: local.GetEntry) -> local.CommittedEntry | None:

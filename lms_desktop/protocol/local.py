@@ -702,6 +702,14 @@ class FetchChunk(Request[bytes]):
     digest: Hash
 
 
+class GetChunkProgress(Request[Count]):
+    """Get the bytes that have arrived for a `FetchChunk`, or 0 if that chunk is not being downloaded."""
+
+    SINCE = 2
+
+    digest: Hash
+
+
 class StorageSpace(Extensible):
     """The space that a storage node has left for blobs."""
 

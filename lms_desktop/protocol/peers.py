@@ -49,6 +49,8 @@ MAX_PULL_ENTRIES: Final = 512
 MAX_PULL_WAIT_MS: Final = 2_000
 MAX_REDIRECT_TARGETS: Final = 16
 MAX_ROLLBACK_COUNTS: Final = 64
+MAX_REFERRALS: Final = 8
+PROBE_BYTES: Final = 48 * 1024
 MODEL_CHUNK_BYTES: Final = 1 << 20
 _SNAPSHOT_TAG: Final = domain_tag("snapshot")
 
@@ -514,6 +516,45 @@ class GetChunk(Request[bytes | None]):
     """Get a chunk by hash. May fail with `busy`."""
 
     digest: Hash
+
+
+class ChunkReferral(Record, tag=True):
+    """Machines that have the chunk or are downloading it. The caller should prefer a nearby one."""
+
+    SINCE = 2
+
+    machines: Annotated[tuple[Number, ...], Meta(max_length=MAX_REFERRALS)]
+
+
+class ChunkPending(Record, tag=True):
+    """The responder is still downloading the chunk, and has `done` bytes. The caller asks again."""
+
+    SINCE = 2
+
+    done: Count
+
+
+class RequestChunk(Request[bytes | ChunkReferral | ChunkPending | None]):
+    """Like `GetChunk`, but the responder may refer the caller to others, or ask it to wait.
+
+    Attributes:
+        is_direct: The caller accepts no referral.
+        is_reachable: The caller accepts connections, so others may be referred to it.
+    """
+
+    SINCE = 2
+
+    digest: Hash
+    is_direct: bool
+    is_reachable: bool
+
+
+class ProbeSpeed(Request[Annotated[bytes, Meta(max_length=PROBE_BYTES)]]):
+    """Get `size` zero bytes, to measure the link."""
+
+    SINCE = 2
+
+    size: Annotated[int, Meta(ge=0, le=PROBE_BYTES)]
 
 
 class VerifyBlob(Request[bool]):

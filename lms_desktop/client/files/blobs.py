@@ -7,6 +7,7 @@ import asyncio
 import hashlib
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import accumulate, chain
 from typing import Protocol
 
@@ -14,7 +15,7 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidFileError, Node
 from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import FetchChunk, FetchManifest, PutChunk, PutManifest
+from lms_desktop.protocol.local import FetchChunk, FetchManifest, GetChunkProgress, PutChunk, PutManifest
 from lms_desktop.school.schema import ERASED_HASH
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, FileKey
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES, Manifest, chunk_hash, manifest_hash
@@ -24,9 +25,15 @@ from lms_desktop.wire import InvalidDataError
 Progress = Callable[[int, int], None]
 """Called on the caller's event loop with (bytes done, total bytes)."""
 
+_OnWait = Callable[[int], None]
+"""Called with the bytes done, four times a second while a read waits for the network. It may raise."""
+
 _MAX_IN_FLIGHT = 4
 _PUT_TIMEOUT_S = 60.0
 _GET_TIMEOUT_S = 60.0
+_CHUNK_TIMEOUT_S = 3_600.0
+"""The node gives up on a silent peer by itself, and the polls for progress notice a silent node."""
+_PROGRESS_INTERVAL_S = 0.25
 
 
 class UploadSource:
@@ -168,8 +175,11 @@ async def copy_blob(link: Link, source_hash: bytes, transform: ChunkTransform, c
     return manifest_hash(manifest)
 
 
-async def fetch_blob(link: Link, digest: bytes) -> None:
+async def fetch_blob(link: Link, digest: bytes, on_advance: Callable[[], None] = lambda: None) -> None:
     """Make sure that the local node has a whole blob, as it must before a command can carry it.
+
+    Args:
+        on_advance: Called whenever more of it has arrived.
 
     Raises:
         NodeRequestError: The blob is unavailable or cannot be stored.
@@ -177,8 +187,22 @@ async def fetch_blob(link: Link, digest: bytes) -> None:
     manifest = (await get_manifest(link, digest)).encode()
     if missing := await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S):
         for chunk in missing:
-            await link.call(PutChunk(chunk, await _get_chunk(link, chunk)), timeout_s=_PUT_TIMEOUT_S)
+            data = await _get_chunk(link, chunk, _when_advanced(on_advance))
+            await link.call(PutChunk(chunk, data), timeout_s=_PUT_TIMEOUT_S)
+            on_advance()
         await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S)
+
+
+def _when_advanced(on_advance: Callable[[], None]) -> _OnWait:
+    latest = 0
+
+    def on_wait(done: int) -> None:
+        nonlocal latest
+        if done > latest:
+            latest = done
+            on_advance()
+
+    return on_wait
 
 
 async def _put_chunks(
@@ -231,11 +255,31 @@ async def get_manifest(link: Link, digest: bytes) -> Manifest:
         raise _corrupt_blob_error() from error
 
 
-async def _get_chunk(link: Link, digest: bytes) -> bytes:
-    data = await link.call(FetchChunk(digest), timeout_s=_GET_TIMEOUT_S)
+async def _get_chunk(link: Link, digest: bytes, on_wait: _OnWait = lambda done: None) -> bytes:
+    if link.node is not None and link.node.remote:  # A gateway reports no progress.
+        data = await link.call(FetchChunk(digest), timeout_s=_GET_TIMEOUT_S)
+    else:
+        data = await _fetch_with_progress(link, digest, on_wait)
     if chunk_hash(data) != digest:
         raise _corrupt_blob_error()
     return data
+
+
+async def _fetch_with_progress(link: Link, digest: bytes, on_wait: _OnWait) -> bytes:
+    fetch = asyncio.ensure_future(link.call(FetchChunk(digest), timeout_s=_CHUNK_TIMEOUT_S))
+    try:
+        while True:
+            await asyncio.wait({fetch}, timeout=_PROGRESS_INTERVAL_S)
+            if fetch.done():
+                return fetch.result()
+            try:
+                done = await link.call(GetChunkProgress(digest), timeout_s=_GET_TIMEOUT_S)
+            except NodeRequestError:  # The node is busy, or older than this app.
+                done = 0
+            on_wait(done)
+    finally:
+        fetch.cancel()
+        await asyncio.gather(fetch, return_exceptions=True)
 
 
 class StoredFiles:
@@ -262,7 +306,7 @@ class StoredFiles:
         self._link = link
         self._manifest = manifest
         self._key = key
-        self._hashes: tuple[bytes, ...] | None = None
+        self._layout: Manifest | None = None
         self._cached_chunk = (-1, b"")  # small files often share a chunk
 
     async def read(self, file: FileEntry) -> bytes:
@@ -276,35 +320,45 @@ class StoredFiles:
     async def stream(self, file: FileEntry) -> AsyncIterator[bytes]:
         """Yield the contents of a file in blocks. Its hash is verified only after the last block."""
         digest = hashlib.sha256()
-        async for block in self.read_range(self._offsets[file], file.size):
-            digest.update(block)
-            yield block
+        with self._link.downloads.track(file.name, file.size) as report:
+            async for block in self.read_range(self._offsets[file], file.size, report):
+                digest.update(block)
+                yield block
         if digest.digest() != file.sha256:
             raise hash_mismatch_error()
 
-    async def read_range(self, offset: int, size: int) -> AsyncIterator[bytes]:
+    async def read_range(
+        self, offset: int, size: int, on_wait: _OnWait = lambda done: None
+    ) -> AsyncIterator[bytes]:
         """Yield `size` bytes of the decrypted blob from `offset`."""
-        while size:
-            index, start = divmod(offset, PLAIN_CHUNK_BYTES)
-            block = (await self._chunk(index))[start : start + size]
+        done = 0
+        while done < size:
+            index, start = divmod(offset + done, PLAIN_CHUNK_BYTES)
+            length = min(size - done, PLAIN_CHUNK_BYTES - start)
+            chunk = await self._chunk(index, partial(_report_share, on_wait, done, length))
+            block = chunk[start : start + length]
             if not block:
                 raise hash_mismatch_error()
-            offset += len(block)
-            size -= len(block)
+            done += len(block)
             yield block
 
     async def chunk_hashes(self) -> tuple[bytes, ...]:
         """Return the hashes of the blob's chunks, downloading its manifest if necessary."""
-        if self._hashes is None:
-            self._hashes = (await get_manifest(self._link, self._manifest)).hashes
-        return self._hashes
+        return (await self._load_layout()).hashes
 
-    async def _chunk(self, index: int) -> bytes:
+    async def _load_layout(self) -> Manifest:
+        if self._layout is None:
+            self._layout = await get_manifest(self._link, self._manifest)
+        return self._layout
+
+    async def _chunk(self, index: int, on_fraction: Callable[[float], None]) -> bytes:
         if self._cached_chunk[0] != index:
-            hashes = await self.chunk_hashes()
+            layout = await self._load_layout()
+            hashes = layout.hashes
             if not 0 <= index < len(hashes):
                 raise hash_mismatch_error()
-            chunk = await _get_chunk(self._link, hashes[index])
+            size = layout.chunk_size_at(index)
+            chunk = await _get_chunk(self._link, hashes[index], lambda done: on_fraction(min(done / size, 1)))
             last = index == len(hashes) - 1
             if self._key is None:
                 self._cached_chunk = index, chunk
@@ -314,6 +368,11 @@ class StoredFiles:
                 await _transform_chunk(self._key.decrypt_chunk, index, chunk, last=last),
             )
         return self._cached_chunk[1]
+
+
+def _report_share(on_wait: _OnWait, before: int, length: int, fraction: float) -> None:
+    """Report a read's progress when `fraction` of the chunk with its next `length` bytes has arrived."""
+    on_wait(before + int(length * fraction))
 
 
 def hash_mismatch_error() -> CannotDecryptError:

@@ -565,10 +565,14 @@ async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> froz
     blobs = {blob for received in values for blob in received.value.blobs}
     if save.is_only_in_log:  # The checkpoint links the files, but no value lists them.
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(UPLOAD_FETCH_TIMEOUT_S):
+            async with asyncio.timeout(UPLOAD_FETCH_TIMEOUT_S) as silence:
+
+                def extend() -> None:
+                    silence.reschedule(asyncio.get_running_loop().time() + UPLOAD_FETCH_TIMEOUT_S)
+
                 for blob in uploaded_blobs(save.answers.responses).keys() - blobs:
                     with contextlib.suppress(NodeRequestError):
-                        await fetch_blob(session.link, blob)
+                        await fetch_blob(session.link, blob, extend)
                         blobs.add(blob)
     return frozenset(blobs)
 

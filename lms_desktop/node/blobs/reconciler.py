@@ -52,6 +52,11 @@ class _MissingBlob:
     retry_at: float = 0.0
     is_overdue: bool = False
 
+    @property
+    def is_replica(self) -> bool:
+        """Whether this machine must store it as a storage node, rather than to have it at hand."""
+        return bool(self.index or self.allowances)
+
 
 @dataclass(frozen=True, slots=True)
 class RequiredBlobs:
@@ -274,9 +279,10 @@ class BlobReconciler:
             if blob.allowances:
                 await self._check_size(digest, blob.allowances)
             essential = digest not in self._materials
-            await asyncio.shield(
-                self._swarm.start(digest, self._sources, essential=essential, wait=False).task
+            transfer = self._swarm.start(
+                digest, self._sources, essential=essential, wait=False, is_prefetch=not blob.is_replica
             )
+            await asyncio.shield(transfer.task)
         except Exception as error:
             if not blob.failures:
                 blob.first_failed_at = time.monotonic()

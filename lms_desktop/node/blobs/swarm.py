@@ -1,32 +1,40 @@
-"""Peer-to-peer blob transfer: nodes download random missing chunks from random peers that have them.
+"""Peer-to-peer blob transfer: nodes download missing chunks, in order, from the peers that have them.
 
-A node has at most four chunk downloads in flight and serves four peers at a time; others get `busy`. It backs
-off from a peer that takes over three seconds, and for much longer from one that sends bad data. Each chunk is
-stored on arrival, so an interrupted transfer resumes where it stopped.
+A node backs off from a peer that falls silent, and for much longer from one that sends bad data. Each chunk
+is stored on arrival, so an interrupted transfer resumes where it stopped. Prefetching downloads one chunk at
+a time, and pauses while a user waits for a file.
 """
 
 import asyncio
 import contextlib
+import math
 import random
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 
 from lms_desktop.errors import translatable
-from lms_desktop.node.blobs.store import BlobError, BlobStore, HashMismatchError, InvalidBlobError
+from lms_desktop.node.blobs.chunk_exchange import ChunkExchange, ClusterView
+from lms_desktop.node.blobs.store import BlobError, BlobStore, InvalidBlobError
+from lms_desktop.node.blobs.upload_queue import SMALL_BLOB_BYTES, Turn, UploadQueue
 from lms_desktop.node.errors import DiskFullError, PeerError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import INVALID_DATA_BACKOFF_S, PeerSelector, PeerSupplier
-from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
-from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap, GetManifest
-from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
+from lms_desktop.node.transport.peer_transport import PeerTransport
+from lms_desktop.protocol.peers import GetChunkBitmap, GetManifest
+from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.wire import WireError
 
-MAX_CONCURRENT_DOWNLOADS = MAX_UPLOAD_SLOTS = 4
-SLOT_IDLE_S = 0.5
+MAX_CHUNKS_PER_TRANSFER = 4
+"""Chunks that one transfer requests or writes at a time."""
 BITMAP_REFRESH_S = 1.0
 RETRY_DELAY_S = 0.25
+TICK_S = 0.05
 MAX_BITMAP_REQUESTS = 8
+OFFER_TTL_S = 15.0
+PREFETCH_PAUSE_S = 0.5
+"""Prefetching stays paused for this long after a chunk that a user waited for, because more may follow."""
 UNAVAILABLE_HINT = translatable("Turn on a computer that has the file, then try again.")
+_NO_CLUSTER = ClusterView(storage_nodes=tuple, has_referrals=lambda: False)
 
 
 class BlobUnavailableError(BlobError):
@@ -36,35 +44,79 @@ class BlobUnavailableError(BlobError):
 
 
 class Transfer:
-    """A blob download in progress. `done_bytes` are already on disk. See `Swarm.start` for the flags."""
+    """A blob download in progress. See `Swarm.start` for the flags.
+
+    Attributes:
+        stored_bytes: The size of the chunks that are on disk.
+        arriving_bytes: What has arrived of the chunks in flight.
+        missing: The positions of the chunks still needed. Empty until the store has been checked.
+    """
 
     def __init__(self, digest: bytes, create_task: "Callable[[Transfer], asyncio.Task[Manifest]]") -> None:
         self.digest = digest
-        self.done_bytes = 0
+        self.stored_bytes = 0
+        self.arriving_bytes = 0
         self.missing: set[int] = set()
-        """The positions of the chunks still needed. Empty until the store has been checked."""
         self.essential = self.wait = False
+        self.is_prefetch = True
+        self._author: int | None = None
+        self._offered_at = -math.inf
         self.task = create_task(self)
+
+    def offer(self, author: int) -> None:
+        """Add the machine that uploads the blob as a source, which must wait for its turn.
+
+        The offer lapses unless it is repeated, so a cancelled upload stops using its author's link.
+        """
+        self._author = author
+        self._offered_at = time.monotonic()
+
+    @property
+    def done_bytes(self) -> int:
+        """The progress to show."""
+        return self.stored_bytes + self.arriving_bytes
+
+    @property
+    def author(self) -> int | None:
+        """The machine whose offer is current, if any."""
+        return self._author if time.monotonic() - self._offered_at < OFFER_TTL_S else None
 
 
 class Swarm:
     """Downloads blobs into `store` from peers, and serves its chunks to them."""
 
-    def __init__(self, store: BlobStore, peers: PeerTransport, *, rng: random.Random | None = None) -> None:
+    def __init__(
+        self,
+        store: BlobStore,
+        peers: PeerTransport,
+        cluster: ClusterView = _NO_CLUSTER,
+        *,
+        rng: random.Random | None = None,
+    ) -> None:
         self._store = store
+        self.cluster = cluster
         self.timeouts = peers.timeouts
         self.selector = PeerSelector(peers, self.timeouts.blob_peer_backoff_s, rng)
-        self._download_limit = asyncio.Semaphore(MAX_CONCURRENT_DOWNLOADS)
-        self._upload_slots: dict[int, float] = {}
+        self.chunks = ChunkExchange(store, peers, self.selector, cluster)
+        self._uploads = UploadQueue()
         self._transfers: dict[bytes, Transfer] = {}
+        self._prefetching = asyncio.Lock()
+        self._awaited_chunks = 0
+        self._nothing_awaited = asyncio.Event()
+        self._nothing_awaited.set()
         peers.on_request(
             GetManifest, lambda _, request: asyncio.to_thread(store.raw_manifest, request.digest)
         )
         peers.on_request(GetChunkBitmap, lambda _, request: asyncio.to_thread(self._bitmap, request.manifest))
-        peers.on_request(GetChunk, self._serve_chunk)
 
     def start(
-        self, digest: bytes, sources: PeerSupplier, *, essential: bool = True, wait: bool = True
+        self,
+        digest: bytes,
+        sources: PeerSupplier,
+        *,
+        essential: bool = True,
+        wait: bool = True,
+        is_prefetch: bool = False,
     ) -> Transfer:
         """Start downloading the blob with this manifest hash, or join its running transfer.
 
@@ -72,6 +124,7 @@ class Swarm:
             sources: Returns the machines to download from.
             essential: The blob is a user's work, and may use the disk reserve.
             wait: If no source has a missing chunk, wait a few seconds for one to get it.
+            is_prefetch: Nobody needs the blob yet.
 
         Returns:
             A transfer whose `task` completes or fails as `fetch` does.
@@ -83,16 +136,19 @@ class Swarm:
             transfer.task.add_done_callback(lambda task: self._on_transfer_done(digest, task))
         transfer.essential |= essential
         transfer.wait |= wait
+        transfer.is_prefetch &= is_prefetch
         return transfer
 
     async def accept_chunk(self, manifest: Manifest, position: int, data: bytes, transfer: Transfer) -> None:
-        """Store a chunk that a peer pushed for a transfer. Raises like `fetch`, or `HashMismatchError`."""
+        """Store a chunk of a transfer, such as a pushed one. Raises like `fetch`, or `HashMismatchError`."""
         if position >= len(manifest.hashes) or len(data) != manifest.chunk_size_at(position):
             raise InvalidBlobError
         await asyncio.to_thread(
             self._store.put_chunk, manifest.hashes[position], data, essential=transfer.essential
         )
-        transfer.missing.discard(position)
+        if position in transfer.missing:
+            transfer.missing.remove(position)
+            transfer.stored_bytes += len(data)
 
     async def fetch(self, digest: bytes, sources: PeerSupplier) -> Manifest:
         """Download a complete blob and return its manifest.
@@ -143,37 +199,49 @@ class Swarm:
         return raw
 
     async def fetch_chunk(self, digest: bytes, sources: PeerSupplier) -> bytes:
-        """Return a chunk, downloading it if necessary. It is also stored, unless that fails.
+        """Return a chunk that is needed now, downloading it if necessary. It is stored, unless that fails.
 
         Raises:
             BlobUnavailableError: No reachable peer has it.
         """
-        deadline = time.monotonic() + self.timeouts.blob_stall_timeout_s
-        while True:
-            data = await asyncio.to_thread(self._store.chunk, digest)
-            if data is not None:
-                return data
-            if time.monotonic() > deadline:
-                raise BlobUnavailableError(
-                    translatable("The file is not available on any computer that is online"),
-                    hint=UNAVAILABLE_HINT,
-                )
-            for machine in self.selector.available(sources):
-                with contextlib.suppress(PeerError):
-                    data = await self._request_chunk(digest, machine)
-                    if data is not None and await asyncio.to_thread(self._cache_chunk, digest, data):
-                        return data
-                    if data is not None:
-                        self.selector.back_off(machine, INVALID_DATA_BACKOFF_S)
-            await asyncio.sleep(RETRY_DELAY_S)
-
-    def _cache_chunk(self, digest: bytes, data: bytes) -> bool:
-        """Try to store a chunk, and return whether it matches its hash."""
+        if (stored := await asyncio.to_thread(self._store.chunk, digest)) is not None:
+            return stored
+        self._awaited_chunks += 1
+        self._nothing_awaited.clear()
         try:
-            self._store.put_chunk(digest, data)
-        except (BlobError, DiskFullError) as error:
-            return not isinstance(error, HashMismatchError)
-        return True
+            return await self._download_awaited(digest, sources)
+        finally:
+            asyncio.get_running_loop().call_later(PREFETCH_PAUSE_S, self._end_wait)
+
+    def _end_wait(self) -> None:
+        self._awaited_chunks -= 1
+        if not self._awaited_chunks:
+            self._nothing_awaited.set()
+
+    async def _download_awaited(self, digest: bytes, sources: PeerSupplier) -> bytes:
+        deadline = math.inf
+        while time.monotonic() < deadline:
+            holders = self.chunks.rank(digest, self.selector.available(sources))
+            for first in range(len(holders)):
+                async with self.chunks.download(digest, holders[first:]) as data:
+                    if data is not None:
+                        with contextlib.suppress(BlobError, DiskFullError):
+                            await asyncio.to_thread(self._store.put_chunk, digest, data)
+                        return data
+            # The first round may have been a long download that broke off, so it does not count.
+            deadline = min(deadline, time.monotonic() + self.timeouts.blob_stall_timeout_s)
+            await asyncio.sleep(RETRY_DELAY_S)
+            if (stored := await asyncio.to_thread(self._store.chunk, digest)) is not None:
+                return stored
+        raise BlobUnavailableError(
+            translatable("The file is not available on any computer that is online"), hint=UNAVAILABLE_HINT
+        )
+
+    @contextlib.asynccontextmanager
+    async def _prefetch_slot(self) -> AsyncIterator[None]:
+        async with self._prefetching:
+            await self._nothing_awaited.wait()
+            yield
 
     async def close(self) -> None:
         """Cancel all transfers, keeping the chunks already stored."""
@@ -194,25 +262,6 @@ class Swarm:
             bits &= ~(1 << position)
         return bits.to_bytes(len(manifest.hashes) // 8 + 1, "little")
 
-    async def _serve_chunk(self, sender: Sender, request: GetChunk) -> bytes | None:
-        if not self._acquire_upload_slot(sender.machine):
-            raise PeerError("busy", "All upload slots are in use")
-        return await asyncio.to_thread(self._store.chunk, request.digest)
-
-    def _acquire_upload_slot(self, machine: int) -> bool:
-        now = time.monotonic()
-        self._upload_slots = {
-            peer: used for peer, used in self._upload_slots.items() if now - used < SLOT_IDLE_S
-        }
-        if machine not in self._upload_slots and len(self._upload_slots) >= MAX_UPLOAD_SLOTS:
-            return False
-        self._upload_slots[machine] = now
-        return True
-
-    async def _request_chunk(self, digest: bytes, machine: int) -> bytes | None:
-        async with self._download_limit:
-            return await self.selector.request(machine, GetChunk(digest))
-
 
 class _Download:
     """Schedules the chunk requests of one transfer."""
@@ -222,81 +271,101 @@ class _Download:
         self._store = swarm._store
         self._selector = swarm.selector
         self._transfer = transfer
-        self._sources = sources
-        self._bitmaps: dict[int, int] = {}  # machine -> bitmap of the chunks that it has
+        self._other_sources = sources
         self._missing = transfer.missing
-        self._in_flight: set[int] = set()
+        self._bitmaps: dict[int, int] = {}  # machine -> bitmap of the chunks that it has
+        self._bitmap_requests: dict[int, asyncio.Task[None]] = {}
+        self._downloads: dict[int, asyncio.Task[None]] = {}  # by position
+        self._turn: Turn | None = None
+        self._counted_bytes = 0  # the most that was ever done
+        self._refreshed_at = -math.inf
+        self._first_bitmap_at = math.inf
+        self._active_at = time.monotonic()
 
     async def run(self) -> Manifest:
         manifest = Manifest.decode(await self._swarm.fetch_manifest(self._transfer.digest, self._sources))
         self._missing.update(await asyncio.to_thread(self._store.missing_chunks, manifest))
-        self._update_progress(manifest)
-        downloads: set[asyncio.Task[None]] = set()
-        bitmap_requests: set[asyncio.Task[None]] = set()
-        refreshed_at = -BITMAP_REFRESH_S
-        progressed_at = time.monotonic()
+        self._transfer.stored_bytes = manifest.total_size - sum(map(manifest.chunk_size_at, self._missing))
+        self._counted_bytes = self._transfer.stored_bytes
         try:
             while self._missing:
-                now = time.monotonic()
-                if not bitmap_requests and now - refreshed_at > (
-                    BITMAP_REFRESH_S if downloads else RETRY_DELAY_S
-                ):
-                    refreshed_at = now
-                    bitmap_requests = self._refresh_bitmaps(manifest)
-                while len(downloads) < MAX_CONCURRENT_DOWNLOADS and (choice := self._choose()) is not None:
-                    position, machine = choice
-                    self._in_flight.add(position)
-                    downloads.add(asyncio.create_task(self._download_chunk(manifest, position, machine)))
-                before = len(self._missing)
-                await self._wait_for_any(downloads, bitmap_requests)
-                if len(self._missing) < before:
-                    progressed_at = time.monotonic()
-                    self._update_progress(manifest)
-                elif not downloads and self._has_stalled(progressed_at):
+                self._start_downloads(manifest)
+                if self._has_stalled():
                     raise BlobUnavailableError(
                         translatable(
                             "{missing} of the file's {total} parts are not available on any computer that is "
                             "online",
-                            missing=before,
+                            missing=len(self._missing),
                             total=len(manifest.hashes),
                         ),
                         hint=UNAVAILABLE_HINT,
                     )
+                self._refresh_bitmaps(manifest)
+                await self._wait_for_any()
+                self._update_progress(manifest)
         finally:
-            await cancel_and_wait(*downloads, *bitmap_requests)
+            if self._turn is not None:
+                self._swarm._uploads.leave(self._turn)
+            await cancel_and_wait(*self._downloads.values(), *self._bitmap_requests.values())
         return manifest
 
-    def _has_stalled(self, progressed_at: float) -> bool:
+    def _sources(self) -> list[int]:
+        author = self._transfer.author
+        return list({*self._other_sources(), *([] if author is None else [author])})
+
+    @property
+    def _is_queued(self) -> bool:
+        return self._turn is not None and not self._turn.is_admitted and self._transfer.author is not None
+
+    def _has_stalled(self) -> bool:
+        if self._downloads or self._is_queued:
+            return False
         if not self._transfer.wait and self._bitmaps and self._bitmaps.keys() >= set(self._sources()):
             missing = sum(1 << position for position in self._missing)
             if not any(bitmap & missing for bitmap in self._bitmaps.values()):
                 return True
-        return time.monotonic() - progressed_at > self._swarm.timeouts.blob_stall_timeout_s
+        return time.monotonic() - self._active_at > self._swarm.timeouts.blob_stall_timeout_s
 
-    async def _wait_for_any(
-        self, downloads: set[asyncio.Task[None]], bitmap_requests: set[asyncio.Task[None]]
-    ) -> None:
+    async def _wait_for_any(self) -> None:
         """Wait briefly for a task to finish, remove the finished ones, and propagate their errors."""
-        if not downloads and not bitmap_requests:
-            await asyncio.sleep(0.05)
+        tasks = [*self._downloads.values(), *self._bitmap_requests.values()]
+        if not tasks:
+            await asyncio.sleep(TICK_S)
             return
-        done, _ = await asyncio.wait(
-            downloads | bitmap_requests, timeout=RETRY_DELAY_S, return_when=asyncio.FIRST_COMPLETED
-        )
-        downloads -= done
-        bitmap_requests -= done
+        done, _ = await asyncio.wait(tasks, timeout=TICK_S, return_when=asyncio.FIRST_COMPLETED)
+        for running in (self._downloads, self._bitmap_requests):
+            for key in [key for key, task in running.items() if task in done]:
+                del running[key]
         await asyncio.gather(*done)  # retrieves every exception, not only the first
 
     def _update_progress(self, manifest: Manifest) -> None:
-        self._transfer.done_bytes = manifest.total_size - sum(map(manifest.chunk_size_at, self._missing))
+        self._transfer.arriving_bytes = sum(
+            min(self._swarm.chunks.progress(manifest.hashes[position]), manifest.chunk_size_at(position))
+            for position in self._downloads.keys() & self._missing
+        )
+        gained = self._transfer.done_bytes - self._counted_bytes
+        if gained > 0 or self._is_queued:
+            self._active_at = time.monotonic()
+        if gained > 0:
+            self._counted_bytes += gained
+            if self._turn is not None:
+                self._swarm._uploads.record(gained)
 
-    def _refresh_bitmaps(self, manifest: Manifest) -> set[asyncio.Task[None]]:
+    def _refresh_bitmaps(self, manifest: Manifest) -> None:
+        is_busy = bool(self._downloads) or self._is_queued
+        if time.monotonic() - self._refreshed_at < (BITMAP_REFRESH_S if is_busy else RETRY_DELAY_S):
+            return
+        self._refreshed_at = time.monotonic()
         complete = (1 << len(manifest.hashes)) - 1
-        machines = sorted(self._selector.available(self._sources), key=self._bitmaps.__contains__)
-        targets = [machine for machine in machines if self._bitmaps.get(machine) != complete][
-            :MAX_BITMAP_REQUESTS
+        likely = {*self._swarm.cluster.storage_nodes(), self._transfer.author}
+        machines = [
+            machine
+            for machine in self._selector.available(self._sources)
+            if self._bitmaps.get(machine) != complete and machine not in self._bitmap_requests
         ]
-        return {asyncio.create_task(self._request_bitmap(machine)) for machine in targets}
+        machines.sort(key=lambda machine: (machine in self._bitmaps, machine not in likely))
+        for machine in machines[: MAX_BITMAP_REQUESTS - len(self._bitmap_requests)]:
+            self._bitmap_requests[machine] = asyncio.create_task(self._request_bitmap(machine))
 
     async def _request_bitmap(self, machine: int) -> None:
         try:
@@ -304,34 +373,44 @@ class _Download:
         except PeerError:
             return
         self._bitmaps[machine] = int.from_bytes(bitmap or b"", "little")
+        self._first_bitmap_at = min(self._first_bitmap_at, time.monotonic())
 
-    def _choose(self) -> tuple[int, int] | None:
-        """Pick a random (missing chunk, peer that has it), or None if there is no such pair."""
-        machines = [item for item in self._bitmaps.items() if self._selector.is_available(item[0])]
-        positions = list(self._missing - self._in_flight)
-        self._selector.rng.shuffle(positions)
-        for position in positions:
-            holders = [machine for machine, bitmap in machines if bitmap >> position & 1]
-            if holders:
-                return position, self._selector.rng.choice(holders)
-        return None
+    def _start_downloads(self, manifest: Manifest) -> None:
+        """Request the first missing chunks that some source has."""
+        if self._expects_better_holder():
+            return
+        author = self._transfer.author
+        sources = [machine for machine in self._selector.available(self._sources) if machine in self._bitmaps]
+        for position in sorted(self._missing - self._downloads.keys()):
+            if len(self._downloads) >= MAX_CHUNKS_PER_TRANSFER:
+                return
+            holders = [machine for machine in sources if self._bitmaps[machine] >> position & 1]
+            if holders and (holders != [author] or self._has_turn(manifest)):
+                ranked = self._swarm.chunks.rank(manifest.hashes[position], holders, last=author)
+                self._downloads[position] = asyncio.create_task(self._download(manifest, position, ranked))
 
-    async def _download_chunk(self, manifest: Manifest, position: int, machine: int) -> None:
+    def _expects_better_holder(self) -> bool:
+        """Return whether to wait a moment for the storage nodes' first bitmaps, so as to rank them all."""
+        unanswered = self._bitmap_requests.keys() - self._bitmaps.keys()
+        return time.monotonic() - self._first_bitmap_at < RETRY_DELAY_S and not unanswered.isdisjoint(
+            self._swarm.cluster.storage_nodes()
+        )
+
+    def _has_turn(self, manifest: Manifest) -> bool:
+        """Join the queue of uploads if necessary, and return whether the author may be asked for chunks."""
+        if manifest.total_size <= SMALL_BLOB_BYTES:
+            return True
+        queue = self._swarm._uploads
+        self._turn = self._turn or queue.join(time.monotonic())
+        return queue.admits(self._turn, time.monotonic())
+
+    async def _download(self, manifest: Manifest, position: int, holders: list[int]) -> None:
         digest = manifest.hashes[position]
-        try:
-            data = await self._swarm._request_chunk(digest, machine)
-            if data is None:
-                self._bitmaps[machine] &= ~(1 << position)
-            elif len(data) != manifest.chunk_size_at(position) and chunk_hash(data) == digest:
-                raise InvalidBlobError
-            else:
-                await asyncio.to_thread(
-                    self._store.put_chunk, digest, data, essential=self._transfer.essential
-                )
-                self._missing.discard(position)
-        except HashMismatchError:
-            self._selector.back_off(machine, INVALID_DATA_BACKOFF_S)
-        except PeerError:
-            pass
-        finally:
-            self._in_flight.discard(position)
+        for machine in holders:  # Those in the author's room can then get it from the author.
+            self._swarm.chunks.add_holder(digest, machine)
+        slot = self._swarm._prefetch_slot() if self._transfer.is_prefetch else contextlib.nullcontext()
+        async with slot, self._swarm.chunks.download(digest, holders) as data:
+            if data is not None:
+                await self._swarm.accept_chunk(manifest, position, data, self._transfer)
+            elif self._selector.is_available(holders[0]):  # It answered, so its bitmap was wrong.
+                self._bitmaps[holders[0]] &= ~(1 << position)

@@ -70,6 +70,8 @@ class Timeouts:
     """How long to avoid a peer after a failed blob request."""
     blob_stall_timeout_s: float = 5.0
     """A blob download fails after this long without progress."""
+    blob_nearby_s: float = 2.0
+    """A peer is nearby if, by its measured speed, it could send a chunk in this time: about 4 Mbit/s."""
     blob_retry_interval_s: float = 10.0
     """Initial interval between attempts to replicate a missing blob. It doubles on each failure."""
     blob_cache_interval_s: float = 3.0
@@ -94,6 +96,8 @@ class Timeouts:
     """Upper bound of that delay."""
     extra_attestation_wait_s: float = 5.0
     """How long a submission waits for one storage attestation more than it needs."""
+    first_copy_silence_s: float = 2.0
+    """How long the other storage nodes are held back until the one chosen for a blob first answers."""
     handoff_interval_s: float = 1.0
     """Interval between rounds of hinted handoff."""
     handoff_delay_s: float = 30.0

@@ -1,12 +1,12 @@
 """Replicates the blobs of outbox items to storage nodes and collects their attestations.
 
-A storage node validates the command, downloads the chunks from the requester and other storage nodes, and
-signs an attestation once all of them are fsynced. The requester collects as many attestations as the ledger
-requires, and waits up to five seconds for one more, which makes the submission durable. Chunks and
-attestations are on disk, so replication resumes after a restart.
+A storage node validates the command, downloads the chunks, and signs an attestation once all of them are
+fsynced. One storage node starts, and the others copy from it (`first_copy`). The requester collects as many
+attestations as the ledger requires. Until five seconds after the start it waits for one more, which makes the
+submission durable. Chunks and attestations are on disk, so replication resumes after a restart.
 
-A requester that accepts no connections pushes the chunks instead, one with each poll. Nobody can download
-from it, so its course files wait for one storage node too.
+A requester that accepts no connections pushes the chunks to the first storage node instead, one with each
+poll. Nobody can download from it, so its course files wait for one storage node too.
 
 With fewer than three voters nothing can become durable. An accepted item then finishes once every storage
 node has it, and is resumed when the cluster grows. Accepted items wait for changes instead of polling, so the
@@ -16,10 +16,11 @@ work of an idle node does not depend on their number.
 import asyncio
 import contextlib
 import logging
-import random
+import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import chain
 
 from msgspec.structs import replace
 
@@ -31,6 +32,7 @@ from lms_desktop.node.errors import DiskFullError, NodeError, PeerError
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.ledger.erasure import attached_blob
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
+from lms_desktop.node.outbox.first_copy import FirstCopy
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.node.receipts.service import ReceiptService
@@ -56,9 +58,14 @@ from lms_desktop.wire import InvalidDataError
 REJECTED = "rejected"
 BAD_SIGNATURE = "bad_signature"
 POLL_INTERVAL_S = 0.25
+LONG_POLL_S = 1.0
+"""How long a storage node holds a `StoreBlob` for a running transfer. Each repeats the whole command."""
+CONGESTED_POLL_S = 3.0
+MIN_GAIN_PER_POLL_BYTE = 10
+"""Polls slow down while a transfer advances by less than this many times their own size."""
 REQUEST_TIMEOUT_S = 5.0
-PUSH_TIMEOUT_S = 120.0
-"""Long enough for one chunk at 100 kbit/s."""
+PUSH_TIMEOUT_S = 20.0
+"""For the storage node to answer once it has a pushed chunk, which it must write to disk first."""
 RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 REJECTED_RETRY_DELAY_S = 30.0
 MAX_CONCURRENT_UPLOADS = 32
@@ -235,16 +242,27 @@ class BlobReplicator:
         return await self._outbox.receipt(key)
 
     async def _request_storage(
-        self, storage_node: int, request: StoreBlob, wanted: int | None
+        self, storage_node: int, request: StoreBlob, wanted: int | None, on_pushed: Callable[[int], None]
     ) -> bytes | FetchProgress:
-        """Poll a storage node, adding the chunk at `wanted` if it cannot download it. Raises `PeerError`."""
-        if wanted is None or self._transport.is_reachable:
+        """Poll a storage node, pushing the chunk at position `wanted` if there is one. Raises `PeerError`.
+
+        `on_pushed` is called about once a second with the bytes of that chunk that have been sent.
+        """
+        if wanted is None:
             return await self._transport.request(storage_node, request, REQUEST_TIMEOUT_S)
         hashes = Manifest.decode(request.manifest).hashes
+        reported_at = time.monotonic()
+
+        def on_sent(size: int) -> None:
+            nonlocal reported_at
+            if time.monotonic() - reported_at >= LONG_POLL_S:
+                reported_at = time.monotonic()
+                on_pushed(max(size - len(request.envelope) - len(request.manifest), 0))
+
         async with self._pushing:
             if wanted < len(hashes) and (data := await asyncio.to_thread(self._store.chunk, hashes[wanted])):
                 request = replace(request, chunk=(wanted, data))
-            return await self._transport.request(storage_node, request, PUSH_TIMEOUT_S)
+            return await self._transport.request(storage_node, request, PUSH_TIMEOUT_S, on_sent=on_sent)
 
     def _has_blob(self, item: Item) -> bool:
         """Return whether every chunk is on this disk. Blocking."""
@@ -257,6 +275,15 @@ class BlobReplicator:
         if submission is not None and submission.machine != self._machine:
             return list(self._ledger.storage_nodes())
         return self.other_storage_nodes()
+
+    def _choose_first_copy(self, item: Item, manifest: Manifest) -> FirstCopy:
+        """Choose the storage node that gets the blob first: the same for all authors, if it is online."""
+        candidates = sorted(set(self._attesters(item)) - {self._machine})
+        online = filter(self._transport.is_online, candidates)
+        is_stored = not item.attestations.keys().isdisjoint(candidates)
+        node = None if is_stored else next(chain(online, candidates), None)
+        is_pipelined = len(manifest.hashes) > 1 and self._swarm.cluster.has_referrals()
+        return FirstCopy(node, self._host.timeouts, is_pipelined=is_pipelined)
 
     def _confirms_rejection(self, item: Item, error: PeerError) -> bool:
         """Return whether the local ledger agrees with a storage node that the command cannot be accepted."""
@@ -314,18 +341,18 @@ class BlobReplicator:
         try:
             await asyncio.to_thread(self._store.put_manifest, request.manifest)
             transfer = self._swarm.start(
-                digest,
-                partial(self._sources, sender.machine),
-                essential=not has_trait(envelope.kind, Trait.COURSE_FILES),
+                digest, self.other_storage_nodes, essential=not has_trait(envelope.kind, Trait.COURSE_FILES)
             )
+            # The first answer comes early, because a requester that must push is waiting for `wanted`.
+            wait_s = POLL_INTERVAL_S if transfer.author is None else LONG_POLL_S
+            if sender.machine != self._machine:
+                transfer.offer(sender.machine)
             if request.chunk is not None:
                 await self._swarm.accept_chunk(manifest, *request.chunk, transfer)
             if request.chunk is None or not transfer.missing:
-                await asyncio.wait({transfer.task}, timeout=POLL_INTERVAL_S)
+                await asyncio.wait({transfer.task}, timeout=wait_s)
             if not transfer.task.done():
-                # A random choice lets the storage nodes get most pushed chunks from each other.
-                wanted = random.choice(tuple(transfer.missing)) if transfer.missing else None
-                return FetchProgress(transfer.done_bytes, wanted)
+                return FetchProgress(transfer.done_bytes, min(transfer.missing, default=None))
             transfer.task.result()
         except NodeError as error:
             raise PeerError(error.code, as_text(error)) from error
@@ -336,13 +363,6 @@ class BlobReplicator:
         attestation = StorageAttestation(self._machine, self._host.clock.utc_ms()).sign(scope, self._key).raw
         self._outbox.trace("store-after-attestation")
         return attestation
-
-    def _sources(self, requester: int) -> list[int]:
-        """Return the peers that may have a blob: the requester and the online storage nodes."""
-        return [
-            requester,
-            *(set(self.other_storage_nodes()) & set(self._transport.online_peers()) - {requester}),
-        ]
 
     def _validate(self, envelope: Envelope, manifest: Manifest, digest: bytes, arrival: bytes | None) -> None:
         """Raise `PeerError` unless the command is authentic, acceptable and owns this blob."""
@@ -390,6 +410,7 @@ class _ReplicationJob:
         self._on_ready = on_ready
         self._started_at = self._not_before = asyncio.get_running_loop().time()
         self._rejected = False
+        self._first_copy: FirstCopy | None = None
         self._receipt_attestations: set[int] | None = None  # signers in the stored receipt
         self.wakeup = asyncio.Event()
         self.ready = False
@@ -469,8 +490,10 @@ class _ReplicationJob:
             raw = await self._replicator._swarm.fetch_manifest(
                 self._item.manifest, self._replicator._transport.online_peers
             )
+            if self._first_copy is None:
+                self._first_copy = self._replicator._choose_first_copy(self._item, Manifest.decode(raw))
             for storage_node in new:
-                uploads[storage_node] = asyncio.create_task(self._upload(storage_node, raw))
+                uploads[storage_node] = asyncio.create_task(self._upload(storage_node, raw, self._first_copy))
 
     async def _check_ready(self) -> None:
         """Release the item if it has enough attestations, or if the ledger will reject it anyway."""
@@ -522,7 +545,7 @@ class _ReplicationJob:
         self._item.progress[storage_node] = UploadProgress(storage_node, done, total, full)
         self._replicator._on_change(self._item)
 
-    async def _upload(self, storage_node: int, raw_manifest: bytes) -> None:
+    async def _upload(self, storage_node: int, raw_manifest: bytes, first_copy: FirstCopy) -> None:
         """Poll one storage node until it returns a valid attestation."""
         replicator = self._replicator
         item = self._item
@@ -530,36 +553,58 @@ class _ReplicationJob:
         failures = 0
         request = StoreBlob(item.envelope.raw, raw_manifest, item.arrival)
         wanted: int | None = None
+        done = 0
+        min_gain = MIN_GAIN_PER_POLL_BYTE * (len(request.envelope) + len(raw_manifest))
+
+        def on_pushed(size: int) -> None:
+            self._report_progress(storage_node, min(done + size, total), total)
+
+        if replicator._transport.is_online(storage_node):
+            item.progress.setdefault(storage_node, UploadProgress(storage_node, 0, total, False))
+        await first_copy.wait(storage_node)
         while True:
             # The slot is held during the back-off: that bounds the retries to a node that is switched off.
             async with contextlib.nullcontext() if item.is_pending else replicator._backfill[storage_node]:
                 try:
-                    response = await replicator._request_storage(storage_node, request, wanted)
+                    response = await replicator._request_storage(storage_node, request, wanted, on_pushed)
                 except PeerError as error:
                     wanted = None
                     if not failures:
                         _log.info("storage node %d has not accepted a blob yet: %s", storage_node, error)
-                    if error.code == DiskFullError.code:
-                        progress = item.progress.get(storage_node)
-                        self._report_progress(
-                            storage_node, progress.done if progress else 0, total, full=True
-                        )
-                    elif replicator._confirms_rejection(item, error) and not replicator._is_blocked(item):
-                        self._rejected = True
-                        self.wakeup.set()
+                    first_copy.on_failure(storage_node)
+                    self._on_refusal(storage_node, error, total)
                     await asyncio.sleep(RETRY_DELAYS_S[min(failures, 4)])
                     failures += 1
                     continue
             failures = 0
             if isinstance(response, FetchProgress):
-                wanted = response.wanted
-                self._report_progress(storage_node, min(response.done, total), total)
+                gained = min(response.done, total) - done
+                done += gained
+                first_copy.on_progress(storage_node, done)
+                is_pushing = not replicator._transport.is_reachable and first_copy.claim_push(storage_node)
+                wanted = response.wanted if is_pushing else None
+                self._report_progress(storage_node, done, total)
+                await first_copy.pause(storage_node)
+                if 0 < gained < min(min_gain, done, total - done):
+                    await asyncio.sleep(CONGESTED_POLL_S)
             elif replicator.verify_attestation(item.envelope, storage_node, response):
+                first_copy.on_stored()
                 item.attestations[storage_node] = response
                 replicator._outbox.update(item)
                 self._report_progress(storage_node, total, total)
                 self.wakeup.set()
                 return
             else:
+                first_copy.on_failure(storage_node)
                 _log.warning("storage node %d returned an invalid attestation", storage_node)
                 await asyncio.sleep(RETRY_DELAYS_S[-1])
+
+    def _on_refusal(self, storage_node: int, error: PeerError, total: int) -> None:
+        replicator = self._replicator
+        item = self._item
+        if error.code == DiskFullError.code:
+            progress = item.progress.get(storage_node)
+            self._report_progress(storage_node, progress.done if progress else 0, total, full=True)
+        elif replicator._confirms_rejection(item, error) and not replicator._is_blocked(item):
+            self._rejected = True
+            self.wakeup.set()

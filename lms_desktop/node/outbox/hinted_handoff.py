@@ -120,23 +120,27 @@ class HintedHandoff:
 
     async def _send_pending(self) -> None:
         for item in [item for item in self._outbox.items.values() if item.is_pending]:
+            downloading = 0  # These peers count as copies, or every peer would download a slow blob.
             for machine in self._transport.online_peers():
-                if machine in item.copies or (
-                    len(item.copies) >= HANDOFF_COPIES and machine not in item.recalled
-                ):
+                has_enough = len(item.copies) + downloading >= HANDOFF_COPIES
+                if machine in item.copies or (has_enough and machine not in item.recalled):
                     continue
-                if await self._send_to(machine, item):
+                try:
+                    is_stored = await self._send_to(machine, item)
+                except PeerError as error:
+                    _log.info("handoff to machine %d failed: %s", machine, error)
+                    continue
+                if is_stored:
                     item.copies.add(machine)
                     self._on_change(item)
+                else:
+                    downloading += 1
 
     async def _send_to(self, machine: int, item: Item) -> bool:
+        """Return whether the peer has stored its copy yet. Raises `PeerError`."""
         attestations = tuple(sorted(item.attestations.items())[:MAX_ATTESTATIONS])
         request = StoreHandoff(item.envelope.raw, item.manifest, item.label, attestations, item.arrival)
-        try:
-            return await self._transport.request(machine, request, REQUEST_TIMEOUT_S)
-        except PeerError as error:
-            _log.info("handoff to machine %d failed: %s", machine, error)
-            return False
+        return await self._transport.request(machine, request, REQUEST_TIMEOUT_S)
 
     # --- Receiving ---
 

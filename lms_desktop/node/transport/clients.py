@@ -41,8 +41,10 @@ from lms_desktop.protocol.peers import (
     ListPeerObservations,
     Message,
     PartAck,
+    ProbeSpeed,
     PullEntries,
     ReadModel,
+    RequestChunk,
     SignReceipt,
     StoreBlob,
 )
@@ -71,6 +73,7 @@ BAD_RESPONSE: Final = "bad_answer"
 """The error code for a response that does not match its request's response type."""
 LONG_RESPONSE_BYTES: Final[Mapping[type, int]] = {
     GetChunk: 1 << 20,
+    RequestChunk: 1 << 20,
     ReadModel: 1 << 20,
     FetchValues: 1 << 20,
     GetValues: 1 << 20,
@@ -85,6 +88,7 @@ LONG_RESPONSE_BYTES: Final[Mapping[type, int]] = {
     GetEntryPayload: 64 << 10,
     GetLogEntry: 64 << 10,
     GetVoterChain: 64 << 10,
+    ProbeSpeed: 64 << 10,
     GetDocumentStatuses: 64 << 10,
     ListPeerObservations: 16 << 10,
     SignReceipt: 16 << 10,
@@ -94,6 +98,7 @@ ALLOWANCE_FACTOR: Final = 4
 """Leaves room for responses that are longer than usual, or that overtake an earlier one."""
 _BULK_REQUESTS: Final = (
     GetChunk,
+    RequestChunk,
     GetSegmentIndex,
     GetSegmentPayloads,
     GetSnapshotChunk,
@@ -212,6 +217,7 @@ class _PeerCall:
     on_progress: Callable[[int], None] | None
     size: int
     whole_size: int
+    on_sent: Callable[[int], None] | None
     is_sent: bool = False
     allowance: int = 0
     progress: ProgressDeadline | None = None
@@ -253,6 +259,7 @@ class RpcClient:
         on_progress: Callable[[int], None] | None = None,
         *,
         responds_whole: bool = False,
+        on_sent: Callable[[int], None] | None = None,
     ) -> ResponseT:
         """Send a request and wait for its response, for as long as the connection makes progress.
 
@@ -262,6 +269,7 @@ class RpcClient:
             timeout_s: How long to wait for the connection, and then for the peer to start responding.
             on_progress: Called with the number of bytes of the response that have arrived so far.
             responds_whole: The peer is known not to send parts.
+            on_sent: Called with the number of bytes of a long request that have been sent so far.
 
         Raises:
             PeerError: The request was rejected or timed out, or the connection closed.
@@ -283,6 +291,7 @@ class RpcClient:
             on_progress,
             size=request_size + response_size,
             whole_size=(0 if is_split else request_size) + (response_size if responds_whole else 0),
+            on_sent=on_sent,
         )
         self._pending[call_id] = call
         call.timer = self._loop.call_at(call.deadline, self._check_deadline, call)
@@ -371,6 +380,7 @@ class RpcClient:
         part = decode_part(frames[0])
         if isinstance(part, PartAck):
             self._extend_deadlines(self._channel.on_ack(part))
+            self._report_sent()
             return
         self._extend_deadlines(len(part.data))
         reply = self._channel.on_part(part)
@@ -379,6 +389,12 @@ class RpcClient:
             self._on_reply(*reply)
         elif call is not None and call.on_progress is not None:
             call.on_progress(part.offset + len(part.data))
+
+    def _report_sent(self) -> None:
+        call_id, size = self._channel.sending
+        call = self._pending.get(call_id)
+        if call is not None and call.on_sent is not None:
+            call.on_sent(size)
 
     def _extend_deadlines(self, size: int) -> None:
         """Give all calls more time, since they may be queued behind the message that made progress."""

@@ -130,6 +130,11 @@ class Channel:
         return bool(self._queue or self._in_flight)
 
     @property
+    def sending(self) -> tuple[int, int]:
+        """The key of the first queued message and how many of its bytes have been sent, or zeros."""
+        return (self._queue[0].key, self._queue[0].offset) if self._queue else (0, 0)
+
+    @property
     def is_expired(self) -> bool:
         """Whether it holds nothing and has not been used for a while."""
         return self._expiry_timer is None

@@ -561,6 +561,8 @@ class PeerTransport:
         request: Request[ResponseT],
         timeout_s: float,
         on_progress: Callable[[int], None] | None = None,
+        *,
+        on_sent: Callable[[int], None] | None = None,
     ) -> ResponseT:
         """Send an RPC to a machine's files port and wait for the response.
 
@@ -572,6 +574,7 @@ class PeerTransport:
             timeout_s: How long to wait for a connection, and then for the peer to start responding. A long
                 request or response can take any time, provided that it keeps moving (`ProgressDeadline`).
             on_progress: Called with the number of bytes of the response that have arrived so far.
+            on_sent: Called with the number of bytes of a long request that have been sent so far.
 
         Raises:
             PeerError: With code `unreachable`, `timeout`, `busy` or `no_common_protocol`, or the code
@@ -589,7 +592,9 @@ class PeerTransport:
             raise PeerError("no_common_protocol", message)
         responds_whole = version < PARTS_PROTOCOL and self.versions.is_known(machine)
         header = self._header_frames[version]
-        return await client.request(header, request, timeout_s, on_progress, responds_whole=responds_whole)
+        return await client.request(
+            header, request, timeout_s, on_progress, responds_whole=responds_whole, on_sent=on_sent
+        )
 
     def _get_rpc_client(self, machine: int, for_bulk: bool) -> RpcClient:
         """Return one of the two connections to a peer's files port. Raises `PeerError`."""

@@ -39,6 +39,7 @@ from lms_desktop.views.shell.projector import ProjectorCover
 from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
+from lms_desktop.views.shell.transfer_banner import TransferBanner
 from lms_desktop.views.submissions.sync_status import (
     SyncStatusDialog,
     global_warning_text,
@@ -190,12 +191,17 @@ class Shell(QWidget):
         self.status_banner = StatusMessage()
         review = button(_("Review"), "header.lost_changes", kind="link", on_click=self.show_lost_changes)
         self.lost_changes = StatusMessage(action=review)
-        self.conditions = wrap_layout(hbox(self._projector, self.status_banner, self.lost_changes, gap=2))
+        self.transfers = TransferBanner(self.session)
+        self.transfers.changed.connect(self._update_conditions)
+        self.conditions = wrap_layout(
+            hbox(self._projector, self.status_banner, self.lost_changes, self.transfers, gap=2)
+        )
         self.conditions.hide()
 
     def _update_conditions(self) -> None:
         """Take space in the status bar only when there is something to say, and the app is unlocked."""
-        has_message = any(part.text() for part in (self._projector, self.status_banner, self.lost_changes))
+        parts = (self._projector, self.status_banner, self.lost_changes, self.transfers)
+        has_message = any(part.text() for part in parts)
         set_visible(self.conditions, has_message and not self.isHidden())
 
     def showEvent(self, event: QShowEvent) -> None:
@@ -757,6 +763,7 @@ class Shell(QWidget):
     def shutdown(self) -> None:
         """Stop all timers, subscriptions and tasks. Call before signing out."""
         self._unsubscribe()
+        self.transfers.stop()
         self.context.workspaces.stop()
         self._exam.restore_window()
         self._refresh_timer.stop()

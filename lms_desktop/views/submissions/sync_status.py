@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 
@@ -15,6 +16,7 @@ from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import unsubmitted, working_copies
 from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
+from lms_desktop.client.transfers import TransferMeter
 from lms_desktop.client.user_folder import with_restart_warning
 from lms_desktop.config import is_reset_at_boot
 from lms_desktop.i18n import N_, _, ngettext
@@ -129,7 +131,7 @@ def _label(item: OutboxItem) -> str:
 
 
 def sync_state_text(item: OutboxItem) -> str:
-    """Return an outbox item's status label, with the slowest replica's progress while it syncs."""
+    """Return an outbox item's status label, with its progress until a storage node has its files."""
     text = _(STATE_BADGES[item.state][0])
     if item.copies and item.state == ItemState.SAVED:
         count = len(item.copies)
@@ -138,9 +140,9 @@ def sync_state_text(item: OutboxItem) -> str:
         ).format(count=count)
     if item.state == ItemState.SENDING and any(progress.full for progress in item.progress):
         return _("Waiting for disk space")
-    if item.state == ItemState.SENDING and item.progress:
-        slowest = min(progress.done / max(progress.total, 1) for progress in item.progress)
-        return f"{text}, {slowest:.0%}"
+    if item.progress and not item.holders:
+        fraction = max(progress.done / max(progress.total, 1) for progress in item.progress)
+        return f"{_(STATE_BADGES[ItemState.SENDING][0])}, {fraction:.0%}"
     return text
 
 
@@ -354,7 +356,7 @@ def pending_rewrap_text(courses: Sequence[PendingRewrapRow]) -> str:
 
 
 class StageProgress(QWidget):
-    """Shows the three stages of a submission, with a progress bar for each replica."""
+    """Shows the three stages of a submission, with a progress bar for each replica and the time left."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -365,7 +367,12 @@ class StageProgress(QWidget):
         self.bar.setAccessibleName(_("Saving on this computer"))
         self._bars: dict[str, QProgressBar] = {}
         self._machines = vbox(gap=6, margins=(28, 0, 0, 0))
+        self.time_left = label("", "small")
+        self._meter = TransferMeter(time.monotonic())
+        self._timer = QTimer(self, interval=POLL_INTERVAL_MS)  # A silent link sends no events.
+        self._timer.timeout.connect(self._show_time_left)
         lines = [hbox(icon, text, None, gap=10) for icon, text in zip(self._icons, self._texts, strict=True)]
+        lines[1].addWidget(self.time_left)
         self.setLayout(vbox(lines[0], self.bar, lines[1], self._machines, *lines[2:], gap=10))
         self.completed_stages = 0
         self.show_progress(SubmissionProgress(None, 0, 0))
@@ -395,6 +402,21 @@ class StageProgress(QWidget):
             self._bar(replica.name).setValue(round(1000 * replica.done / max(replica.total, 1)))
             if replica.done >= replica.total:
                 restyle(self._bar(replica.name), tone="success")
+        self._measure(progress)
+
+    def _measure(self, progress: SubmissionProgress) -> None:
+        now = time.monotonic()
+        is_copying = self.completed_stages == 1 and not any(each.is_disk_full for each in progress.replicas)
+        if is_copying and progress.done < progress.total:
+            self._meter.update(progress.done, progress.total, now)
+            self._timer.start()
+        else:
+            self._meter = TransferMeter(now)
+            self._timer.stop()
+        self._show_time_left()
+
+    def _show_time_left(self) -> None:
+        self.time_left.setText(self._meter.describe(time.monotonic()) if self._timer.isActive() else "")
 
     def _bar(self, machine: str) -> QProgressBar:
         if machine not in self._bars:

@@ -232,6 +232,28 @@ def test_void_replaces_the_held_command(tmp_path: Path) -> None:
     run(scenario())
 
 
+def test_only_two_peers_download_a_slow_blob(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario() -> None:
+        async with without_quorum(tmp_path, timeouts=Timeouts(handoff_interval_s=0.05)) as nodes:
+            node = nodes.running[HOLDER]
+            asked: list[int] = []
+
+            async def request(machine: int, rpc: object, timeout_s: float) -> bool:
+                if not isinstance(rpc, StoreHandoff):
+                    raise PeerError("unreachable", "")
+                asked.append(machine)
+                return False  # still downloading
+
+            monkeypatch.setattr(node.endpoint.transport, "request", request)
+            monkeypatch.setattr(node.endpoint.transport, "online_peers", lambda: [8, 10, 12, 14])
+            envelope, manifest = make_submission(nodes.school, node, nodes.school.alice, b"essay")
+            await node.work._dispatcher.submit(envelope.raw, manifest, "essay")
+            await eventually(lambda: len(asked) >= 6)
+            assert set(asked) == {8, 10}
+
+    run(scenario())
+
+
 def test_void_is_sent_to_every_holder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     timeouts = Timeouts(handoff_interval_s=0.05)
 

@@ -1,0 +1,107 @@
+"""A submission leaves its author's machine once, however many storage nodes need it."""
+
+import asyncio
+import random
+from collections import Counter
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+
+from lms_desktop.node.blobs.chunk_exchange import ClusterView
+from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.transport.peer_transport import PeerTransport
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.peers import GetChunkBitmap, RequestChunk, StoreBlob
+from lms_desktop.protocol.rpc import Request
+from tests.node.blob_peers import ChunkCopy, before_requests, record_copies
+from tests.node.blobs.files import manifest_of
+from tests.node.endpoints import connected_endpoints
+from tests.node.in_process import InProcessNode, in_process_cluster
+from tests.node.outbox.helpers import make_submission, run
+from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
+
+DATA = random.Random(1).randbytes(4_500_000)
+CHUNKS = manifest_of(DATA, 1 << 20).hashes
+PATIENT = Timeouts(first_copy_silence_s=60.0, blob_stall_timeout_s=60.0, transfer_request_timeout_s=60.0)
+
+
+def sent_by(author: InProcessNode, copies: list[ChunkCopy]) -> Counter[bytes]:
+    return Counter(copy.digest for copy in copies if copy.source == author.number)
+
+
+@pytest.mark.parametrize("has_referrals", [True, False])
+def test_each_chunk_leaves_the_author_once(tmp_path: Path, has_referrals: bool) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, timeouts=PATIENT) as nodes:
+            author = await nodes.leader()
+            for node in nodes.running.values():
+                swarm = node.work._swarm
+                swarm.cluster = ClusterView(swarm.cluster.storage_nodes, lambda: has_referrals)
+                swarm.chunks._cluster = swarm.cluster
+            copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
+            envelope, name = make_submission(nodes.school, author, nodes.school.alice, DATA)
+            item = await author.work._dispatcher.submit(envelope.raw, name, "film")
+            await eventually(lambda: item.state is ItemState.DURABLE)
+            assert sent_by(author, copies) == Counter(CHUNKS)
+
+    run(scenario())
+
+
+def test_a_machine_that_accepts_no_connections_pushes_each_chunk_once(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, timeouts=PATIENT) as nodes:
+            author = await nodes.leader()
+            author.endpoint.transport.on_request(GetChunkBitmap, lambda *_: None)
+            copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
+            envelope, name = make_submission(nodes.school, author, nodes.school.alice, DATA)
+            with patch.object(PeerTransport, "is_reachable", False):
+                item = await author.work._dispatcher.submit(envelope.raw, name, "film")
+                await eventually(lambda: item.state is ItemState.DURABLE)
+            assert sent_by(author, copies) == Counter(CHUNKS)
+
+    run(scenario())
+
+
+def test_another_storage_node_takes_over_and_fetches_only_what_it_lacks(tmp_path: Path) -> None:
+    timeouts = Timeouts(blob_stall_timeout_s=60.0, extra_attestation_wait_s=0.0)
+
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, timeouts=timeouts) as nodes:
+            author = await nodes.leader()
+            first, second = (node for node in nodes.running.values() if node is not author)
+            copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
+
+            async def hold_the_rest(_machine: int, rpc: Request[Any]) -> None:
+                if isinstance(rpc, RequestChunk) and rpc.digest in CHUNKS[2:]:
+                    await has_died.wait()
+
+            has_died = asyncio.Event()
+            for node in (first, second):
+                before_requests(node.endpoint.transport, hold_the_rest)
+            envelope, name = make_submission(nodes.school, author, nodes.school.alice, DATA)
+            item = await author.work._dispatcher.submit(envelope.raw, name, "film")
+            await eventually(lambda: all(second.store.chunk(chunk) for chunk in CHUNKS[:2]))
+            await nodes.stop(first.number)
+            has_died.set()
+            await eventually(lambda: item.state is ItemState.ACCEPTED)
+            assert list(item.attestations) == [second.number]
+            assert sent_by(author, copies) == Counter(CHUNKS)
+
+    run(scenario())
+
+
+def test_a_pushed_chunk_reports_progress_while_it_is_sent() -> None:
+    async def scenario() -> None:
+        async with connected_endpoints(1, 2) as (laptop, storage):
+            storage.transport.on_request(StoreBlob, lambda *_: b"")
+            await laptop.transport.request(2, StoreBlob(b"", b""), WAIT_S)  # agrees on a protocol version
+            sent: list[int] = []
+            push = StoreBlob(b"", b"", chunk=(0, DATA[: 1 << 20]))
+            await laptop.transport.request(2, push, WAIT_S, on_sent=sent.append)
+            assert sent == sorted(sent)
+            assert len(set(sent)) > 3
+
+    run(scenario())

@@ -1,0 +1,123 @@
+"""Progress, time left and Cancel while a file is slow to arrive or to leave."""
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.client.courses import course as courses
+from lms_desktop.client.submissions.submit import ReplicaProgress, SubmissionProgress
+from lms_desktop.protocol.local import (
+    FetchChunk,
+    GetChunkProgress,
+    ItemChanged,
+    ItemState,
+    OutboxItem,
+    UploadProgress,
+)
+from lms_desktop.school.courses.materials import Material, MaterialPublish
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell import transfer_banner
+from lms_desktop.views.submissions import sync_status
+from tests.views.actor import Actor
+
+SIZE = 2_000_000
+
+
+class ManualClock:
+    """Stands in for the module `time`."""
+
+    now = 0.0
+
+    def monotonic(self) -> float:
+        return self.now
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> ManualClock:
+    manual = ManualClock()
+    for module in (transfer_banner, sync_status):
+        monkeypatch.setattr(module, "time", manual)
+    return manual
+
+
+def upload(author: int, done: int) -> OutboxItem:
+    return OutboxItem(
+        author=author,
+        client_session=bytes(16),
+        seq=0,
+        kind=MaterialPublish.KIND,
+        label="Publish “Slides”",
+        state=ItemState.ACCEPTED,
+        queued_ms=1,
+        code=0,
+        index=1,
+        timestamp_ms=1,
+        progress=(UploadProgress(2, done, SIZE, False), UploadProgress(4, 0, SIZE, False)),
+        holders=(),
+        manifest=bytes(32),
+        copies=(),
+    )
+
+
+def test_slow_download_shows_progress_and_can_be_cancelled_and_retried(
+    open_app, run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    teacher: Actor = open_app("A").sign_in("omar")
+    session = teacher.window.session
+    course = run(courses.list_courses(session))[0].course
+    path = tmp_path / "notes.txt"
+    path.write_text("Read this first.\n" * 1_000)
+    sent = run(courses.add_material(session, course=course, content=Material("Notes"), paths=[path]))
+    call = session.link.call
+    is_slow = True
+
+    async def slow_call(request: Any, **options: Any) -> Any:
+        if isinstance(request, GetChunkProgress):
+            return 8_500
+        if isinstance(request, FetchChunk) and is_slow:
+            await asyncio.Event().wait()
+        return await call(request, **options)
+
+    monkeypatch.setattr(session.link, "call", slow_call)
+    teacher.window.shell.navigate(Route("material", sent.record_id, "Notes", course))
+    teacher.wait_for_text("Downloading “notes.txt”: 8.5 kB of 17 kB")
+    assert teacher.find("transfer.progress").value() == 500
+    teacher.press("transfer.cancel", settle=False)
+    teacher.wait_for_text("The download was cancelled (notes.txt)")
+    teacher.wait_until(teacher.window.shell.transfers.isHidden)
+    is_slow = False
+    teacher.press("page.retry")
+    assert teacher.page.file.isVisible()
+
+
+def test_upload_of_course_files_shows_time_left_and_silence(open_app, clock: ManualClock) -> None:
+    teacher: Actor = open_app("A").sign_in("omar")
+    session = teacher.window.session
+    banner = teacher.window.shell.transfers
+    for second in range(1, 6):
+        clock.now = second
+        session.link._emit(ItemChanged(upload(session.person.number, second * 32_000)))
+    teacher.wait_for_text("Publish “Slides”: 160 kB of 2.0 MB, about 1 minute left")
+    clock.now += 20
+    teacher.wait_for_text("Your files are safe on this computer.")
+    assert "The network is not responding" in banner.text()
+    session.link._emit(ItemChanged(replace(upload(session.person.number, SIZE), holders=(2,))))
+    teacher.wait_until(banner.isHidden)
+
+
+def test_submission_shows_time_left_and_silence(qtbot, clock: ManualClock) -> None:
+    progress = sync_status.StageProgress()
+    qtbot.addWidget(progress)
+    item = replace(upload(1, 0), state=ItemState.SAVED)
+    for second in range(1, 6):
+        clock.now = second
+        done = second * 100_000
+        progress.show_progress(SubmissionProgress(item, done, SIZE, (ReplicaProgress("A", done, SIZE),)))
+    assert progress.time_left.text() == "500 kB of 2.0 MB, about 15 seconds left"
+    clock.now += 20
+    qtbot.waitUntil(lambda: "The network is not responding" in progress.time_left.text())
+    progress.show_progress(SubmissionProgress(item, SIZE, SIZE, (ReplicaProgress("A", SIZE, SIZE),)))
+    assert not progress.time_left.text()
