@@ -48,19 +48,22 @@ TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 PROGRAM = ("python", "-P", "-m", "lms_desktop")
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 400, "dev": 80, "tutor": 35, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 2_200, "dev": 400, "tutor": 150, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 400, "dev": 80, "tutor": 35, "gpu": 3_000, "served": 10, "web": 50}
+DISK_MB = {"": 2_200, "dev": 400, "tutor": 150, "gpu": 6_000, "served": 50, "web": 170}
+LIBATOMIC = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/libatomic.so.1"
+"""Playwright's Node.js needs it."""
 PACKAGING_TOOLS = {
     "binutils": "/usr/bin/objdump",
     "gcc-mingw-w64-x86-64-win32": "/usr/bin/x86_64-w64-mingw32-gcc",
     "mmdebstrap": "/usr/bin/mmdebstrap",
+    "libatomic1": LIBATOMIC,
     "msitools": "/usr/bin/msibuild",
     "osslsigncode": "/usr/bin/osslsigncode",
     "wixl": "/usr/bin/wixl",
 }
 INTEGRATION_PACKAGES = {
     "chromium": "/usr/bin/chromium",
-    "libatomic1": f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}/libatomic.so.1",
+    "libatomic1": LIBATOMIC,
     "caddy": "/usr/bin/caddy",
 }
 """The browser, a library for Playwright's driver, and the HTTPS proxy that the web page is tested with."""
@@ -385,13 +388,15 @@ def set_up(extras: frozenset[str], tier: str = "quick") -> None:
 
 
 def demo_extras(arguments: list[str]) -> frozenset[str]:
-    """Return the extras that the demo's --model needs: llama.cpp if it can, and otherwise transformers."""
+    """Return the extras for the demo's --web and --model: llama.cpp if it can, and otherwise transformers."""
     parser = argparse.ArgumentParser(prog="bootstrap.py demo", add_help=False)
     parser.add_argument("--model", default="")
-    model = parser.parse_known_args(arguments)[0].model
-    if not model:
-        return frozenset()
-    return frozenset({"tutor" if model.startswith("smollm") or "gguf" in model.lower() else "gpu"})
+    parser.add_argument("--web", action="store_true")
+    options = parser.parse_known_args(arguments)[0]
+    extras = {"web"} if options.web else set()
+    if model := options.model:
+        extras.add("tutor" if model.startswith("smollm") or "gguf" in model.lower() else "gpu")
+    return frozenset(extras)
 
 
 def demo(arguments: list[str]) -> int:

@@ -77,7 +77,13 @@ def build_frozen() -> Path:
         return BUNDLE
     import licences
 
+    from lms_desktop.gateway.site import has_bytecode, prepare_site
+
     FINGERPRINT_FILE.unlink(missing_ok=True)
+    if not has_bytecode(prepare_site()):
+        raise SetupError(
+            "The web page needs Playwright's Node.js. Install the dev extra, and libatomic1 on Linux."
+        )
     if subprocess.run([sys.executable, "-m", "lms_desktop", "autograde", "--prepare"], cwd=ROOT).returncode:
         raise SetupError("The Python sandbox could not be prepared. See the output above.")
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR"]

@@ -28,7 +28,7 @@ from wine import Wine, windows_path
 
 from lms_desktop import __version__
 from lms_desktop.gateway.assets import ASSETS
-from lms_desktop.gateway.site import WEB_FOLDER, prepare_site
+from lms_desktop.gateway.site import SITE_VARIABLE, WEB_FOLDER, prepare_site
 from lms_desktop.sandbox.image import image_path
 
 HOME = ROOT / "build" / "windows"
@@ -104,11 +104,12 @@ def build(python_dir: Path | None, certificate: Path | None, date: int) -> list[
         date: The mtime of all files, in Unix seconds.
     """
     python = prepare(python_dir)
+    site = {SITE_VARIABLE: windows_path(prepare_site())}  # Wine's Python has no Node.js to build it with
     # Keep the prefix outside the project: its Z: drive links to /, which sends setuptools into a loop.
     with tempfile.TemporaryDirectory() as prefix, closing(Wine(Path(prefix))) as computer:
         frozen = computer.run(
             str(python / "python.exe"), windows_path(ROOT / "packaging" / "build.py"), "frozen",
-            timeout_s=FREEZE_TIMEOUT_S, PYTHONPATH=windows_path(ROOT), SOURCE_DATE_EPOCH=str(date),
+            timeout_s=FREEZE_TIMEOUT_S, PYTHONPATH=windows_path(ROOT), SOURCE_DATE_EPOCH=str(date), **site,
         )  # fmt: skip
     if frozen.returncode:
         raise SetupError(f"The Windows program could not be frozen:\n{frozen.stdout.strip()}")

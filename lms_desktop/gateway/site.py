@@ -1,7 +1,8 @@
-"""Build the students' web page as a folder of static files, without Node or a browser.
+"""Build the students' web page as a folder of static files.
 
-The page runs this installation's own sources. `python.bin` concatenates them with their dependencies, and
-`python.json` lists their paths and sizes. Installers contain a finished site.
+The page runs this installation's own modules. `python.bin` concatenates them with their dependencies and the
+standard library, and `python.json` lists their paths and sizes. They are bytecode if `precompile` can run,
+and otherwise sources. Installers contain a finished site.
 """
 
 import base64
@@ -9,9 +10,12 @@ import gettext
 import gzip
 import hashlib
 import importlib.metadata
+import io
 import json
+import os
 import re
 import sys
+import zipfile
 from pathlib import Path
 from typing import Final
 
@@ -20,12 +24,15 @@ from filelock import FileLock
 
 from lms_desktop.config import APP_NAME
 from lms_desktop.gateway.assets import ASSETS, SiteError, read_asset
+from lms_desktop.gateway.precompile import Files, Precompiler, digest_files, find_nodejs, write_files
 from lms_desktop.i18n import N_, _, available_languages
 from lms_desktop.resources import resource
 from lms_desktop.system import filesystem
 
 WEB_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "web")
-"""Holds the downloaded assets and the site."""
+"""Holds the downloaded assets, the cache of `Precompiler` and the site."""
+SITE_VARIABLE: Final = "LMS_DESKTOP_WEB_SITE"
+"""Names a finished site to use, as when the Windows installer is built under Wine."""
 
 _PACKAGE: Final = Path(__file__).parents[1]
 _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|import_export|node|tutor|views)/")
@@ -42,8 +49,19 @@ _MESSAGES: Final = {
 }
 """What the page must be able to say without Python."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
-
-Files = dict[str, bytes]
+_STDLIB: Final = "vendor/python_stdlib.zip"
+_PROGRAM: Final = (
+    "from lms_desktop.web.browser import preload; preload(); import latex2mathml.converter, webvtt"
+)
+"""Imports what every visit needs, and the libraries for formulas and subtitles."""
+_NEVER_IMPORTED_LATER: Final = re.compile(
+    r"python/(lms_desktop|babel/messages"
+    r"|_pyrepl|argparse|bdb|cmd|compileall|configparser|ctypes|doctest|email|ftplib|http|imaplib|mailbox"
+    r"|modulefinder|multiprocessing|optparse|pdb|pickletools|plistlib|poplib|profile|pstats|pyclbr|pydoc"
+    r"|smtplib|socketserver|sqlite3|tabnanny|tarfile|timeit|tomllib|trace|unittest|wave|wsgiref"
+    r"|xml/dom|xml/sax|xmlrpc|zipapp|_pydatetime|_pyio)(/.*)?\.py"
+)
+"""Left out unless `_PROGRAM` imports them. Others stay as sources, since Python may import them on demand."""
 
 
 def content_security_policy(gateway_url: str = "") -> str:
@@ -57,13 +75,15 @@ def content_security_policy(gateway_url: str = "") -> str:
 
 
 def prepare_site() -> Path:
-    """Return the site's folder, first building it if it is out of date. That blocks for a few seconds.
+    """Return the site's folder, first building it if it is out of date. That can block for a minute.
 
     Raises:
-        SiteError: An asset cannot be downloaded, or the folder cannot be written.
+        SiteError: A download or the compilation failed, or the folder cannot be written.
     """
     if getattr(sys, "frozen", False):
         return WEB_FOLDER / "site"
+    if finished := os.environ.get(SITE_VARIABLE):
+        return Path(finished)
     folder = WEB_FOLDER
     if not filesystem.is_writable(Path(sys.prefix)):
         folder = platformdirs.user_cache_path(APP_NAME, appauthor=False) / "web"
@@ -71,19 +91,29 @@ def prepare_site() -> Path:
     version_file = folder / "site.sha256"
     try:
         files = _installed_files()
-        version = _digest(files | {"assets": repr(ASSETS).encode(), "builder": Path(__file__).read_bytes()})
+        nodejs = find_nodejs()
+        builder = _read_folder(Path(__file__).parent, "*.py") | _read_folder(resource(), "web_build/*")
+        version = digest_files(files | builder | {"tools": repr((ASSETS, nodejs)).encode()})
         folder.mkdir(parents=True, exist_ok=True)
         with FileLock(folder / "site.lock"):
             if not (site.exists() and version_file.exists() and version_file.read_text("ascii") == version):
                 for asset in ASSETS:
                     files |= read_asset(asset, folder / "downloads")
+                precompiler = Precompiler(nodejs, folder / "cache")
+                files = _bundle(_with_bytecode(_unpack_stdlib(files), precompiler))
+                files |= _brotli_copies(files, precompiler)
                 filesystem.remove(version_file, missing_ok=True)
                 filesystem.remove_folder(site, ignore_errors=True)
-                _write(site, _bundle(files), "")
+                _write(site, files, "")
                 version_file.write_text(version, "ascii")
     except OSError as error:
         raise _write_error(folder, error) from error
     return site
+
+
+def has_bytecode(site: Path) -> bool:
+    """Return whether a site was built with `precompile`."""
+    return '"lms_desktop/web/browser.pyc"' in (site / "python.json").read_text("utf-8")
 
 
 def export_site(folder: Path, gateway_url: str) -> None:
@@ -134,6 +164,36 @@ def _translate_messages() -> bytes:
     return f"export const catalogues = {json.dumps(catalogues)};\n".encode()
 
 
+def _unpack_stdlib(files: Files) -> Files:
+    """Move the standard library into Python's library folder. Pyodide still needs its archive to exist."""
+    with zipfile.ZipFile(io.BytesIO(files[_STDLIB])) as archive:
+        modules = {
+            f"python/{each.filename}": archive.read(each) for each in archive.infolist() if not each.is_dir()
+        }
+    empty = io.BytesIO()
+    zipfile.ZipFile(empty, "w").close()
+    return files | modules | {_STDLIB: empty.getvalue()}
+
+
+def _with_bytecode(files: Files, precompiler: Precompiler) -> Files:
+    """Replace the modules that the page imports by bytecode, and leave out those that it cannot need."""
+    inputs = {name: data for name, data in files.items() if name.startswith(("python/", "vendor/py"))}
+    compiled = precompiler.compile_imports(inputs, _PROGRAM)
+    if compiled is None:
+        return files
+    others = {
+        name: data
+        for name, data in files.items()
+        if name not in compiled and not _NEVER_IMPORTED_LATER.fullmatch(name)
+    }
+    return others | {f"{name}c": bytecode for name, bytecode in compiled.items()}
+
+
+def _brotli_copies(files: Files, precompiler: Precompiler) -> Files:
+    large = {name: data for name, data in files.items() if len(data) >= _MIN_COMPRESSED_BYTES}
+    return {f"{name}.br": copy for name, data in large.items() if (copy := precompiler.compress(data))}
+
+
 def _bundle(files: Files) -> Files:
     """Pack the Python files, and adapt the assets to being loaded without a JavaScript bundler."""
     site = {}
@@ -143,7 +203,7 @@ def _bundle(files: Files) -> Files:
             library[name.removeprefix("python/")] = data
         else:
             site[name] = data
-    index = {"version": _digest(files), "files": [(name, len(data)) for name, data in library.items()]}
+    index = {"version": digest_files(files), "files": [(name, len(data)) for name, data in library.items()]}
     wrappers = "vendor/libsodium-wrappers.mjs"
     notices = (f"{asset.name} {asset.version}: {asset.licence}\n" for asset in ASSETS)
     return site | {
@@ -163,29 +223,27 @@ def _write(folder: Path, files: Files, gateway_url: str) -> None:
         ),
         "config.js": f"export const gateway = {json.dumps(gateway_url)} || location.origin;\n".encode(),
     }
+    brotli = {name: files.pop(name) for name in list(files) if name.endswith(".br")}
     del files["service-worker.js"]
     hashes = {name: base64.b64encode(hashlib.sha256(data).digest()).decode() for name, data in files.items()}
-    release = f"const RELEASE = {json.dumps({'version': _digest(files), 'files': hashes}, sort_keys=True)};\n"
+    release = (
+        f"const RELEASE = {json.dumps({'version': digest_files(files), 'files': hashes}, sort_keys=True)};\n"
+    )
     files["service-worker.js"] = release.encode() + resource("web", "service-worker.js").read_bytes()
     for name, data in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(data)
-        if len(data) >= _MIN_COMPRESSED_BYTES and not name.endswith(".zip"):
-            (folder / f"{name}.gz").write_bytes(gzip.compress(data, 6, mtime=0))
-        else:
-            filesystem.remove(folder / f"{name}.gz", missing_ok=True)
+        copies = {}
+        if len(data) >= _MIN_COMPRESSED_BYTES:
+            copies[f"{name}.gz"] = gzip.compress(data, 6, mtime=0)
+        if f"{name}.br" in brotli:
+            copies[f"{name}.br"] = brotli[f"{name}.br"]
+        for suffix in (".gz", ".br"):  # a host would serve an earlier export's copy instead of the file
+            filesystem.remove(folder / f"{name}{suffix}", missing_ok=True)
+        write_files(folder, {name: data, **copies})
 
 
 def _read_folder(folder: Path, pattern: str, prefix: str = "") -> Files:
     paths = filter(Path.is_file, folder.glob(pattern))
     return {prefix + path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
-
-
-def _digest(files: Files) -> str:
-    digest = hashlib.sha256()
-    for name, data in sorted(files.items()):
-        digest.update(f"{name} {len(data)}\n".encode() + data)
-    return digest.hexdigest()
 
 
 def _write_error(folder: Path, error: OSError) -> SiteError:

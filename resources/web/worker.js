@@ -1,7 +1,7 @@
 // Starts Python, and passes it the page's messages. See lms_desktop/web/browser.py.
 //
-// Importing the client takes seconds. So the first visit after a release does only that, and caches a snapshot of
-// Python's memory, taken before any secret is read. Every visit runs from that snapshot.
+// Importing the client takes seconds. So the first visit after a release caches a snapshot of Python's memory, taken
+// before any secret is read, and carries on. Later visits run from that snapshot.
 // Pyodide marks its snapshot options as private, so check this file when changing its version.
 
 import { gateway } from "./config.js";
@@ -66,12 +66,13 @@ function startPython(files, options) {
   });
 }
 
-async function takeSnapshot(files) {
+async function startFromScratch(files, key) {
   // Pyodide waits forever if it cannot fetch or compile this, so fail here instead.
   await WebAssembly.compileStreaming(download("vendor/pyodide.asm.wasm"));
   const pyodide = await startPython(files, { _makeSnapshot: true });
   pyodide.runPython("import gc; gc.disable(); from lms_desktop.web.browser import preload; preload()");
-  return pyodide.makeMemorySnapshot();
+  saveSnapshot(key, pyodide.makeMemorySnapshot()).catch(console.warn);
+  return pyodide;
 }
 
 async function saveSnapshot(key, snapshot) {
@@ -79,10 +80,7 @@ async function saveSnapshot(key, snapshot) {
   await (await caches.open(SNAPSHOTS)).put(key, new Response(snapshot));
 }
 
-async function restore(files, snapshot) {
-  const pyodide = await startPython(files, { _loadSnapshot: snapshot });
-  return pyodide.pyimport("lms_desktop.web.browser").PageBridge();
-}
+const connect = (pyodide) => pyodide.pyimport("lms_desktop.web.browser").PageBridge();
 
 async function start() {
   const [{ version, files }] = await Promise.all([loadLibrary(), sodium.ready]);
@@ -90,13 +88,11 @@ async function start() {
   const key = `snapshot-${version}`;
   try {
     const cached = await caches.match(key, { cacheName: SNAPSHOTS });
-    if (cached) return await restore(files, await cached.arrayBuffer());
+    if (cached) return connect(await startPython(files, { _loadSnapshot: await cached.arrayBuffer() }));
   } catch (error) {
     console.warn("Replacing the snapshot.", error);
   }
-  const snapshot = await takeSnapshot(files);
-  await saveSnapshot(key, snapshot).catch(console.warn);
-  return restore(files, snapshot);
+  return connect(await startFromScratch(files, key));
 }
 
 const bridge = start();

@@ -139,6 +139,8 @@ def test_demo_installs_the_backend_of_its_model(bootstrap: ModuleType) -> None:
     assert bootstrap.demo_extras(["--materials", "gguf"]) == set()
     assert bootstrap.demo_extras(["--headless", "--model", "gpt2"]) == {"gpu"}
     assert bootstrap.demo_extras(["--model=owner/Model-GGUF"]) == {"tutor"}
+    assert bootstrap.demo_extras(["--web"]) == {"web"}
+    assert bootstrap.demo_extras(["--web", "--model", "gpt2"]) == {"web", "gpu"}
     for name in LANGUAGE_MODELS:
         assert bootstrap.demo_extras(["--model", name]) == {"tutor" if name in QUANTIZED_MODELS else "gpu"}
 

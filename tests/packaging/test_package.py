@@ -259,7 +259,8 @@ def test_bundle_exports_the_web_page(bundle: Path, tmp_path: Path) -> None:
         [bundle / "lms-desktop", "gateway", "--export-site", tmp_path, "homework.example"], check=True
     )
     assert (tmp_path / "vendor" / "pyodide.asm.wasm").exists()
-    assert "lms_desktop/web/browser.py" in (tmp_path / "python.json").read_text("utf-8")
+    assert "lms_desktop/web/browser.pyc" in (tmp_path / "python.json").read_text("utf-8")
+    assert (tmp_path / "python.bin.br").exists()
 
 
 def test_bundle_includes_x11_libraries_and_excludes_qml(bundle: Path) -> None:

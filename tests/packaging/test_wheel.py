@@ -66,9 +66,8 @@ def test_the_installed_wheel_runs_a_lesson_and_says_how_to_add_the_tutor(wheel: 
     assert "tutor get minilm" in result.stdout
 
     site = prepare_site()
-    shutil.copytree(
-        site.with_name("downloads"), environment / WEB_FOLDER.relative_to(sys.prefix) / "downloads"
-    )
+    for name in ("downloads", "cache"):  # the cached bytecode applies only if the sources are the same
+        shutil.copytree(site.with_name(name), environment / WEB_FOLDER.relative_to(sys.prefix) / name)
     export = [
         str(environment / "bin" / "lms-desktop"),
         "gateway",

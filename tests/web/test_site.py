@@ -37,6 +37,15 @@ def test_an_export_never_overwrites_another_site(tmp_path: Path) -> None:
     assert (tmp_path / "index.html").read_text("utf-8") == "Our school"
 
 
+def test_an_export_has_no_compressed_copy_of_an_earlier_file(site: Path, tmp_path: Path) -> None:
+    (tmp_path / "python.json").write_text("{}", "utf-8")
+    (tmp_path / "config.js.br").write_bytes(b"earlier")
+    export_site(tmp_path, "https://homework.example")
+    copies = {path.relative_to(tmp_path): path.read_bytes() for path in tmp_path.rglob("*.br")}
+    assert copies == {path.relative_to(site): path.read_bytes() for path in site.rglob("*.br")}
+    assert ".br" not in (tmp_path / "service-worker.js").read_text("utf-8"), "devices do not store them"
+
+
 def test_the_browser_and_the_lab_use_the_same_wheels() -> None:
     wheels = {asset.name: asset.version for asset in ASSETS if asset.wheel_url}
     assert wheels == {name: version(name) for name in wheels}
