@@ -215,8 +215,12 @@ def environment(build: Path) -> dict[str, str]:
 
 
 def _compile(build: Path) -> None:
-    command = (sys.executable, "-m", "compileall", "-q", "lms_desktop", "tests")
-    subprocess.run(command, cwd=build, env=environment(build), check=False)
+    """Compile the modules, and the message catalogues, which the web page needs."""
+    for arguments in (
+        ("-m", "compileall", "-q", "lms_desktop", "tests"),
+        ("packaging/strings.py", "--compile"),
+    ):
+        subprocess.run((sys.executable, *arguments), cwd=build, env=environment(build), check=False)
 
 
 def _run(build: Path, python: str, name: str, options: Sequence[str]) -> dict[str, float]:

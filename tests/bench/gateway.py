@@ -1,6 +1,6 @@
-"""Home access: the CPU time of a visit to the web page, and the gateway's effect on the lab.
+"""Home access: what the web page costs a phone, and the gateway's effect on the lab.
 
-Both halves measure their own baselines, so run this without `--against`.
+`--against` compares only the first, since the second measures its own baseline.
 """
 
 from collections.abc import Mapping

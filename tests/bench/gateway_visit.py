@@ -1,86 +1,156 @@
-"""The CPU time of all Chromium processes until the web page shows what is due, freshly read from the school.
+"""What the web page costs a phone, summed over all of Chromium's processes.
 
-Returning visits alternate with native imports of `BASELINE`'s client, from bytecode.
+- `first_visit_cpu_s`: from opening a pairing link until To do shows what is due.
+- `returning_visit_cpu_s`: from opening the page again until it shows what is due, possibly as stored.
+- `fresh_visit_cpu_s`: in that visit, until the list has been read from the school.
+- `photos_mib`, `photos_peak_mib`: the resident memory that taking five 12-megapixel photos adds.
+
+`gateway_turns.py` also runs this file on release 0.1.0, so it imports only what that release has.
 """
 
 import asyncio
 import contextlib
+import shutil
 import statistics
-import subprocess
-import sys
 import tempfile
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import AsyncGenerator, Iterator, Mapping
+from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 
 import psutil
-from playwright.async_api import Page
+from PIL import Image
+from playwright.async_api import Page, expect
 
-from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.gateway.site import prepare_site
-from tests.bench.against import baseline_worktree, environment
 from tests.e2e.lab import temporary_classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.web.chromium import open_phone, wait_until_cached
 
-BASELINE = "6ce0c0ac"
-_IMPORT = """
-import importlib, time
-for name in ("signin", "home.dashboard", "submissions.submit", "submissions.receipts", "grading.grades"):
-    importlib.import_module(f"lms_desktop.client.{name}")
-print(time.process_time())
-import pkgutil
-from lms_desktop import client
-for module in pkgutil.walk_packages(client.__path__, "lms_desktop.client."):
-    importlib.import_module(module.name)
-print(time.process_time())
-"""
+PHOTOS = 5
+SAMPLE_INTERVAL_S = 0.05
+_HOME_ACCESS = "lms_desktop.client." + (
+    "home_access" if find_spec("lms_desktop.client.home_access") else "access"
+)
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """Return median CPU times, and a visit's ratios to importing the students' part and the whole client."""
-    with baseline_worktree(BASELINE) as baseline, tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:
-        return asyncio.run(_measure(Path(folder), baseline, 3 if quick else 7))
+    """Return the median of each metric."""
+    samples = defaultdict(list)
+    for figures in turns(quick):
+        for name, value in figures.items():
+            samples[name].append(value)
+    return {name: statistics.median(values) for name, values in samples.items()}
 
 
-async def _measure(folder: Path, baseline: Path, visits: int) -> dict[str, float]:
+def turns(quick: bool) -> Iterator[dict[str, float]]:
+    """Yield the metrics of one step at a time."""
+
+    async def advance() -> dict[str, float] | None:
+        return await anext(steps, None)
+
+    with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder, asyncio.Runner() as runner:
+        steps = _steps(Path(folder), 3 if quick else 7)
+        while (figures := runner.run(advance())) is not None:
+            yield figures
+
+
+async def _steps(folder: Path, visits: int) -> AsyncGenerator[dict[str, float], None]:
+    site = shutil.copytree(prepare_site(), folder / "site")  # another build would replace the original
+    photos = [_write_photo(folder / str(number) / "image.jpg") for number in range(PHOTOS)]
+    offer_pairing = import_module(f"{_HOME_ACCESS}.pairing").offer_pairing
     async with temporary_classroom(folder) as classroom, open_phone(folder / "profile") as phone:
-        with GatewayProcess(classroom.school.nodes[0].data, prepare_site()) as gateway:
+        with GatewayProcess(classroom.school.nodes[0].data, site) as gateway:
             await enable_gateway(classroom.admin, gateway.url)
             page = await phone.new_page()
-            first = await _visit(page, (await offer_pairing(classroom.students[0], label="Phone")).url)
+            yield {}
+            first, _fresh = await _visit(
+                page, (await offer_pairing(classroom.students[0], label="Phone")).url
+            )
             await wait_until_cached(page)
-            samples = []
+            yield {"first_visit_cpu_s": first}
             for _number in range(visits):
                 await page.close()
                 page = await phone.new_page()
-                samples.append((*_import_natively(baseline), await _visit(page, gateway.url)))
-    student, whole, visit = map(statistics.median, zip(*samples, strict=True))
-    return {
-        "first_visit_cpu_s": first,
-        "returning_visit_cpu_s": visit,
-        "student_client_import_cpu_s": student,
-        "whole_client_import_cpu_s": whole,
-        "visit_to_student_client_ratio": visit / student,
-        "visit_to_whole_client_ratio": visit / whole,
-    }
+                await _wait_until_idle()
+                shown, fresh = await _visit(page, gateway.url)
+                await _wait_until_idle()
+                yield {"returning_visit_cpu_s": shown, "fresh_visit_cpu_s": fresh}
+            yield await _take_photos(page, photos)
 
 
-async def _visit(page: Page, url: str) -> float:
-    before = _chromium_cpu()
-    await page.goto(url)
+async def _visit(page: Page, url: str) -> tuple[float, float]:
+    """Return the CPU seconds until the page shows what is due, and until that is fresh."""
+    before = _cpu_seconds()
+    await page.goto(url, wait_until="commit")
     await page.get_by_test_id("due").wait_for()
-    return sum(seconds - before.get(pid, 0.0) for pid, seconds in _chromium_cpu().items())
+    shown = _cpu_since(before)
+    await page.locator("#screen > :not([data-stored])").get_by_test_id("due").wait_for()
+    return shown, _cpu_since(before)
 
 
-def _chromium_cpu() -> dict[int, float]:
-    seconds = {}
+async def _take_photos(page: Page, photos: list[Path]) -> dict[str, float]:
+    async def take_all() -> None:
+        for number, photo in enumerate(photos, 1):
+            await page.get_by_label("Take a photo").set_input_files(photo)
+            await expect(page.locator(".thumbnail img")).to_have_count(number)
+            await page.locator(".thumbnail img").last.scroll_into_view_if_needed()
+        await expect(page.locator("#form")).to_contain_text(f"{len(photos)} files")
+        await _wait_until_idle()
+
+    await page.get_by_test_id("due").get_by_role("link").click()
+    await page.get_by_label("Take a photo").wait_for()
+    await _wait_until_idle()
+    processes = _chromium_processes()
+    samples = [_resident_mib(processes)]
+    taking = asyncio.create_task(take_all())
+    while not taking.done():
+        await asyncio.sleep(SAMPLE_INTERVAL_S)
+        samples.append(_resident_mib(processes))
+    await taking
+    return {"photos_mib": samples[-1] - samples[0], "photos_peak_mib": max(samples) - samples[0]}
+
+
+def _write_photo(path: Path) -> Path:
+    """Write a grainy JPEG of about the size that a phone's camera produces."""
+    path.parent.mkdir()
+    Image.effect_noise((4000, 3000), 6).convert("RGB").save(path, quality=85)
+    return path
+
+
+async def _wait_until_idle() -> None:
+    while True:
+        before = _cpu_seconds()
+        await asyncio.sleep(0.5)
+        if _cpu_since(before) < 0.05:
+            return
+
+
+def _chromium_processes() -> list[psutil.Process]:
+    processes = []
     for process in psutil.Process().children(recursive=True):
         with contextlib.suppress(psutil.Error):
             if "chrom" in process.name():
-                seconds[process.pid] = float(sum(process.cpu_times()[:2]))
+                processes.append(process)
+    return processes
+
+
+def _cpu_seconds() -> dict[int, float]:
+    seconds = {}
+    for process in _chromium_processes():
+        with contextlib.suppress(psutil.Error):
+            seconds[process.pid] = float(sum(process.cpu_times()[:2]))
     return seconds
 
 
-def _import_natively(build: Path) -> list[float]:
-    output = subprocess.check_output([sys.executable, "-c", _IMPORT], cwd=build, env=environment(build))
-    return [float(line) for line in output.split()]
+def _cpu_since(before: Mapping[int, float]) -> float:
+    return sum(seconds - before.get(pid, 0.0) for pid, seconds in _cpu_seconds().items())
+
+
+def _resident_mib(processes: list[psutil.Process]) -> float:
+    resident = 0
+    for process in processes:
+        with contextlib.suppress(psutil.Error):
+            resident += process.memory_info().rss
+    return resident / 2**20
