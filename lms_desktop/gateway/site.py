@@ -56,7 +56,7 @@ _PROGRAM: Final = (
 """Imports what every visit needs, and the libraries for formulas and subtitles."""
 _NEVER_IMPORTED_LATER: Final = re.compile(
     r"python/(lms_desktop|babel/messages"
-    r"|_pyrepl|argparse|bdb|cmd|compileall|configparser|ctypes|doctest|email|ftplib|http|imaplib|mailbox"
+    r"|_pyrepl|argparse|bdb|cmd|compileall|configparser|doctest|email|ftplib|http|imaplib|mailbox"
     r"|modulefinder|multiprocessing|optparse|pdb|pickletools|plistlib|poplib|profile|pstats|pyclbr|pydoc"
     r"|smtplib|socketserver|sqlite3|tabnanny|tarfile|timeit|tomllib|trace|unittest|wave|wsgiref"
     r"|xml/dom|xml/sax|xmlrpc|zipapp|_pydatetime|_pyio)(/.*)?\.py"
