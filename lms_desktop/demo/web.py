@@ -28,7 +28,7 @@ LINK_LIFETIME_S = 3600
 @contextlib.contextmanager
 def start_gateway(school: DemoSchool) -> Iterator[str]:
     """Run a gateway beside the first node and yield its URL. Raises `SiteError` or `DemoError`."""
-    report(_("Preparing the web page. The first time, this downloads up to 20 MB."))
+    report(_("Preparing the web page. The first time, this downloads up to 25 MB."))
     options = (
         "--embedded",
         "--port",
