@@ -268,12 +268,14 @@ class Recipient:
         key: The generation of a staff key, or the version of a person's key pair.
         group: Set if this is the staff key of a group within the course.
         rules_version: The newest format that every app of the school can read.
+        erasure_stamp: For items that are written now. See `school.people.erasures`.
     """
 
     key: int
     public: bytes
     group: int | None = None
     rules_version: int = 1
+    erasure_stamp: int = 0
 
 
 def encrypt_item(
@@ -305,6 +307,7 @@ def encrypt_item(
         if student is None
         else WrappedKey(student.key, wrap_item_key(key, student.public, context)),
         group=staff.group,
+        erasure_stamp=staff.erasure_stamp,
     )
 
 
@@ -398,7 +401,7 @@ class Decryptor:
         if self._pinned_device is not None:
             await self._check_pins(self._pinned_device, course, rows)
         return {
-            student: Recipient(row.generation, row.public, row.group, row.rules_version)
+            student: Recipient(row.generation, row.public, row.group, row.rules_version, row.erasure_stamp)
             for student, row in zip(students, rows, strict=True)
         }
 
@@ -667,4 +670,6 @@ def _wrap_item_keys(
 
 def encryption_context(row: EncryptedRow, kind: str) -> EncryptionContext:
     """Rebuild the context that binds an encrypted row to the command that created it."""
-    return EncryptionContext(kind, row.course, row.assignment, row.author, row.client_session, row.seq)
+    return EncryptionContext(
+        kind, row.course, row.context_assignment, row.author, row.client_session, row.seq
+    )

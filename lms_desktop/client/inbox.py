@@ -11,6 +11,12 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import chain
 
+from lms_desktop.client.audit.rejections import (
+    RejectionNotice,
+    list_unrecorded_rejections,
+    load_author_notices,
+    load_staff_notices,
+)
 from lms_desktop.client.cohorts.year_end import is_awaiting_roster
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.course import get_assignment
@@ -84,6 +90,7 @@ class InboxKind(StrEnum):
     MATERIAL = "material"
     ASSIGNMENT = "assignment"
     REJECTED = "rejected"
+    REJECTED_WORK = "rejected_work"
     UNSYNCED = "unsynced"
     PENDING_REWRAP = "pending_rewrap"
     CONFLICT = "conflict"
@@ -110,6 +117,7 @@ class InboxItem:
         timestamp_ms: Time of the event in ms UTC, or 0 if it has none.
         number: Id of the record to open. Its type depends on `kind`. A group has none.
         course: Id of the related course, or 0.
+        notice: The full story of a rejection.
     """
 
     kind: InboxKind
@@ -120,6 +128,7 @@ class InboxItem:
     number: int = 0
     course: int = 0
     student: int | None = None
+    notice: RejectionNotice | None = None
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -145,6 +154,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             ),
             *await _claim_items(session, accommodations),
             *await _held_items(session, accommodations),
+            *await _rejected_work_items(session),
         ]
         items += await _edit_conflict_items(session)
         items += await _grade_conflict_items(session)
@@ -153,7 +163,8 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items += await _administrator_items(session)
     items += await _regrade_items(session)
     items += _announcement_items(session, announcements)
-    items += _outbox_items(await session.outbox())
+    items += await _rejection_items(session)
+    items += _unsynced_items(await session.outbox())
     return _sort_items(items)
 
 
@@ -165,7 +176,7 @@ async def reload_submission_items(
     items = [
         item
         for item in inbox
-        if item.kind not in (InboxKind.CLAIM, InboxKind.HELD)
+        if item.kind not in (InboxKind.CLAIM, InboxKind.HELD, InboxKind.REJECTED_WORK, InboxKind.REJECTED)
         and not (item.kind == InboxKind.LATE and item.number in assignments)
     ]
     for assignment in assignments:
@@ -177,6 +188,8 @@ async def reload_submission_items(
         )
     items += await _claim_items(session, accommodations)
     items += await _held_items(session, accommodations)
+    items += await _rejected_work_items(session)
+    items += await _rejection_items(session)
     return _sort_items(items)
 
 
@@ -449,6 +462,24 @@ async def _held_items(session: Session, accommodations: Accommodations) -> list[
     return items
 
 
+async def _rejected_work_items(session: Session) -> list[InboxItem]:
+    """Return an item per student and assignment with rejected work, until it is accepted or dismissed."""
+    return [
+        InboxItem(
+            InboxKind.REJECTED_WORK,
+            (InboxKind.REJECTED_WORK, notice.row.rejection),
+            notice.heading,
+            notice.row.course_title,
+            notice.row.timestamp,
+            notice.row.assignment if notice.row.is_kept else 0,
+            notice.row.course,
+            notice.row.author,
+            notice,
+        )
+        for notice in await load_staff_notices(session)
+    ]
+
+
 async def _claim_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
     """Return an item per assignment with claims for submissions lost in disaster recovery."""
     return [
@@ -581,9 +612,20 @@ def _announcement_items(session: Session, announcements: Sequence[AnnouncementRo
     ]
 
 
-def _outbox_items(outbox: tuple[OutboxItem, ...]) -> list[InboxItem]:
-    """Return items for rejected commands and for those that are slow to sync."""
+async def _rejection_items(session: Session) -> list[InboxItem]:
+    """Return the user's rejected commands: those in the ledger, and those that only this outbox knows."""
     items = [
+        InboxItem(
+            InboxKind.REJECTED,
+            (InboxKind.REJECTED, notice.row.rejection, notice.row.is_dismissed),
+            notice.heading,
+            notice.row.course_title or session.school,
+            notice.row.timestamp,
+            notice=notice,
+        )
+        for notice in await load_author_notices(session)
+    ]
+    return items + [
         InboxItem(
             InboxKind.REJECTED,
             (InboxKind.REJECTED, item.key),
@@ -591,9 +633,13 @@ def _outbox_items(outbox: tuple[OutboxItem, ...]) -> list[InboxItem]:
             outcome_message(item.code) if item.code is not None else "",
             item.queued_ms,
         )
-        for item in outbox
-        if item.state is ItemState.REJECTED
+        for item in await list_unrecorded_rejections(session)
     ]
+
+
+def _unsynced_items(outbox: Sequence[OutboxItem]) -> list[InboxItem]:
+    """Return an item if commands are slow to sync."""
+    items = []
     cutoff = time.time_ns() // 1_000_000 - SYNC_NOTICE_DELAY_MS
     unsynced = [
         item

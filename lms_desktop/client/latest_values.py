@@ -26,7 +26,6 @@ from lms_desktop.protocol.latest_values import (
     ValueTimes,
 )
 from lms_desktop.school.audit.audit import list_last_erasures
-from lms_desktop.school.people.erasures import get_erasure_stamp
 from lms_desktop.school.people.people import list_signing_keys_of
 from lms_desktop.trust.latest_value import (
     MAX_VALUE_BLOBS,
@@ -73,7 +72,7 @@ class ValueWriter:
         if len(ciphertext) > MAX_VALUE_BYTES or len(blobs) > MAX_VALUE_BLOBS:
             raise InvalidInputError(_("Your work is too large to save."), hint=_("Remove some of it."))
         if self._log_time is None:
-            self._erasure_stamp = await erasure_stamp(session)
+            self._erasure_stamp = await session.erasure_stamp()
             self._log_time = (await session.status()).timestamp_ms
         self.counter += 1
         return LatestValue(
@@ -91,12 +90,6 @@ class ValueWriter:
             sum(blobs.values()),
             self._erasure_stamp,
         ).sign(session.cluster_id, session.keys.signing)
-
-
-async def erasure_stamp(session: Session) -> int:
-    """Return the stamp for an autosave that is written now."""
-    (row,) = await session.query(get_erasure_stamp)
-    return row.stamp
 
 
 async def put_value(session: Session, value: LatestValue, *, wait_s: float = 3.0) -> ValueAck:

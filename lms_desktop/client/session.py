@@ -47,6 +47,7 @@ from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import outcomes
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.machines.lifecycle import Void, get_school
+from lms_desktop.school.people.erasures import get_erasure_stamp
 from lms_desktop.school.people.people import PersonKeysRow, get_person_keys
 from lms_desktop.school.people.people import Role as Role
 from lms_desktop.school.queries import P, QueryFunction, R
@@ -350,6 +351,11 @@ class Session:
         """
         queued = [item.queued_ms for item in await self.outbox() if not item.state.is_settled]
         return max(await self.now_ms(), max(queued, default=0) + len(queued))
+
+    async def erasure_stamp(self) -> int:
+        """Return the stamp for personal content that is written now (see `school.people.erasures`)."""
+        (row,) = await self.query(get_erasure_stamp)
+        return row.stamp
 
     def subscribe(self, callback: Callable[[Event], None]) -> Callable[[], None]:
         """Subscribe to node events until sign-out, and return a function that unsubscribes.

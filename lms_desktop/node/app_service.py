@@ -6,6 +6,7 @@ from functools import partial
 from itertools import chain, repeat
 
 from lms_desktop.errors import translatable
+from lms_desktop.node.automatic_eraser import AutomaticEraser
 from lms_desktop.node.blob_policy import BlobPolicy
 from lms_desktop.node.blobs.cache import BlobCache
 from lms_desktop.node.blobs.chunk_exchange import ClusterView
@@ -16,7 +17,6 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
-from lms_desktop.node.home_access.grant_eraser import GrantEraser
 from lms_desktop.node.home_access.pairing import PairingService
 from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
@@ -103,10 +103,12 @@ class AppService:
         self._purge_cleaner = PurgeCleaner(
             db, store, outbox, self.reconciler, policy.referenced, replicator.cancel, tutoring.clear_index
         )
-        self._handoff = HintedHandoff(host, swarm, outbox, self.proposals, replicator, self._publish_item)
+        self._handoff = HintedHandoff(
+            host, swarm, outbox, self.proposals, replicator, self._publish_item, self._purge_cleaner.discard
+        )
         self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
         self.pairing = PairingService(me.cluster.cluster_id, host, server, self.proposals)
-        self.grant_eraser = GrantEraser(me, host, self.proposals)
+        self.automatic_eraser = AutomaticEraser(me, host, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
         self._queries = QueryService(host)
         self.latest_values = LatestValueService(me, host, server, store, swarm, policy.referenced)
@@ -336,6 +338,8 @@ async def _saved_record(saved: asyncio.Future[Item]) -> OutboxItem:
 def _is_unsynced(item: Item, required_copies: int) -> bool:
     if item.state in (ItemState.SAVED, ItemState.SENDING):
         return True
+    if item.state is ItemState.REJECTED:
+        return item.finished_ms is None
     return (
         item.state is ItemState.ACCEPTED
         and item.manifest is not None

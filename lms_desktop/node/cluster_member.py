@@ -189,7 +189,7 @@ class ClusterMember:
             app_service.scheduled_publisher.tick,
             app_service.latest_values.tick,
             app_service.pairing.tick,
-            app_service.grant_eraser.tick,
+            app_service.automatic_eraser.tick,
             drop_monitor.tick,
         )
         to_close = (

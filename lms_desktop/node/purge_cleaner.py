@@ -13,7 +13,7 @@ from typing import Final
 from lms_desktop.node.blobs.reconciler import BlobReconciler
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.ledger.erasure import erased_command_ids
+from lms_desktop.node.ledger.erasure import erased_command_ids, referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
@@ -68,6 +68,16 @@ class PurgeCleaner:
         self._documents_dirty = self._documents_dirty or bool(changes & DOCUMENT_CHANGES)
         self._wakeup.set()
 
+    def discard(self, manifests: Collection[bytes]) -> None:
+        """Delete these blobs of waiting commands, unless they are in use.
+
+        A command that reaches this machine already erased no longer names its blobs.
+        """
+        if manifests:
+            sql = "INSERT INTO erasures SELECT min(0, coalesce(min(idx), 0)) - 1, ? FROM erasures"
+            self._db.execute(sql, (b"".join(manifests),))
+            self._wakeup.set()
+
     async def _run(self) -> None:
         while True:
             self._wakeup.clear()
@@ -83,14 +93,15 @@ class PurgeCleaner:
 
     async def _clean(self) -> bool:
         """Run one pass. Return True if nothing was left to delete."""
-        rows = self._db.execute("SELECT idx, manifest FROM erasures").fetchall()
-        if not rows:
+        if not self._db.execute("SELECT 1 FROM erasures").fetchone():
             return True
         command_ids = erased_command_ids(self._db)
         for key in command_ids & self._outbox.items.keys():
             self._cancel_item(self._outbox.items[key])
+            self.discard(referenced_blobs(self._outbox.items[key].envelope))
+        rows = self._db.execute("SELECT idx, manifest FROM erasures").fetchall()
         await self._outbox.erase(command_ids)
-        if self._documents_dirty:
+        if self._documents_dirty and any(index > 0 for index, _ in rows):
             self._documents_dirty = False
             try:
                 await self._clear_documents()

@@ -12,6 +12,7 @@ from msgspec.structs import astuple
 
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -87,6 +88,7 @@ class EncryptedItem(Record):
         commitment: The commitment to the item key.
         staff: Wrapped for the current key of `group`, or of the course if that is None.
         student: None if the student may not read the item.
+        erasure_stamp: Shows that it was written after its student's erasure, if they have had one.
     """
 
     ciphertext: Annotated[bytes, length_range(1, limits.MAX_CIPHERTEXT_BYTES), Erasable(ERASED_CIPHERTEXT)]
@@ -94,6 +96,7 @@ class EncryptedItem(Record):
     staff: ErasableWrappedKey
     student: ErasableWrappedKey | None
     group: Number | None = None
+    erasure_stamp: ErasureStamp = 0
 
 
 EVERYONE = 0
@@ -156,8 +159,9 @@ def validate_encrypted_item(db: Database, course: int, student: int, item: Encry
     """Reject the command unless the item is wrapped for key generations that exist.
 
     An older generation, or any group of the course, is accepted because the author may have been offline. The
-    queries in `rewrap` find such items.
+    queries in `rewrap` find such items. An item from before the erasure of `student`, if not 0, is rejected.
     """
+    require_written_after_erasure(db, student, item.erasure_stamp)
     if item.group is None:
         row = db.execute("SELECT generation FROM school_courses WHERE course = ?", (course,)).fetchone()
     else:
@@ -281,3 +285,8 @@ class EncryptedRow(Row):
     student_key: int | None
     student_wrapped_key: bytes | None
     staff_group: int | None
+
+    @property
+    def context_assignment(self) -> int:
+        """The assignment ID in the encryption context."""
+        return self.assignment

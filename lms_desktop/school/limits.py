@@ -27,6 +27,7 @@ MAX_IMAGE_BYTES = 5_000_000
 MAX_IMAGES = 20_000
 """Per course."""
 MAX_BLOB_BYTES = 1 << 32
+MAX_KEPT_REJECTIONS = 20  # per student, until staff decide
 STUDENT_QUOTA_BYTES = 20_000_000_000
 """Total size of one student's submissions on each storage node: 100 maximum-size files."""
 MAX_PAGES = 100_000

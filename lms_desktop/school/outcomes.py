@@ -34,6 +34,7 @@ class Outcome(IntEnum):
     NOT_ENROLLED = 24
     NOT_OWNER = 25
     NOT_IN_COURSE = 26
+    WRITTEN_BEFORE_ERASURE = 560
 
     # Quizzes.
     NOT_A_QUIZ = 450
@@ -218,6 +219,9 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.NOT_ENROLLED: N_("You are not enrolled in this course. Ask your instructor to enrol you."),
     Outcome.NOT_OWNER: N_("This item belongs to another user."),
     Outcome.NOT_IN_COURSE: N_("Only students and instructors in this course can do this."),
+    Outcome.WRITTEN_BEFORE_ERASURE: N_(
+        "An administrator erased the student's data while this was waiting to sync, so it was erased too."
+    ),
     Outcome.UNKNOWN_PERSON: N_("User not found."),
     Outcome.PERSON_INACTIVE: N_("This person's account has been deactivated."),
     Outcome.WRONG_ROLE: N_("This person does not have the required role."),

@@ -421,10 +421,10 @@ def _dispatch(db: Database, kind: int, body: bytes, ctx: CommandContext) -> Rule
         raise RuleViolationError(Outcome.WRONG_AUTHOR)
     if not author.active:
         raise RuleViolationError(_INACTIVE_OUTCOMES[author.kind])
-    return run(db, _decode_command(db, spec.command, body), ctx)
+    return run(db, decode_command(db, spec.command, body), ctx)
 
 
-def _decode_command(db: Database, kind: type[Command], body: bytes) -> Command:
+def decode_command(db: Database, kind: type[Command], body: bytes) -> Command:
     """Decode a command. Until the rules version allows an addition, reject it as an older build does."""
     try:
         command = decode(kind, body)

@@ -115,7 +115,7 @@ def attestations_hash(attestations: Sequence[bytes]) -> bytes:
 
 
 class Tombstone(Record):
-    """The minimum needed to replay an accepted command after its content has been erased.
+    """The minimum needed to replay a command after its content has been erased.
 
     Attributes:
         body: The encoded command with its content fields blanked.
@@ -176,7 +176,7 @@ def erase_payload(payload: bytes, code: int, effects: bytes, tombstone: Tombston
         payload: The intact payload.
         code: The command's outcome code.
         effects: The hash of its effects.
-        tombstone: The data needed to replay it, if it was accepted.
+        tombstone: The data needed to replay it, if it changed the tables.
 
     Raises:
         WireError: The payload is not a command.

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Checkpoint, Purge
+from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss
 from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.courses.announcements import (
     Announcement,
@@ -218,6 +219,8 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
     SubmissionAccept: STAFF_OF_THE_STUDENT,
+    SubmissionDismiss: STAFF_OF_THE_STUDENT,
+    RejectionSeen: STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
     RegradeWindowSet: STAFF,
     OwnRecordSave: STUDENT,
@@ -308,6 +311,7 @@ def _build_scenario() -> Scenario:
     expired = Assignment("Expired", "", None, START - DAY, ZONE, 1_000, closes=START - DAY)
     closed = world.accept(instructor, AssignmentPublish(course, expired))
     held = world.accept(classroom.ann, world.make_submission(closed, queued_at=START - DAY))
+    rejected = world.reject_and_record(classroom.ann, world.make_submission(closed))
     saved_draft = world.accept(instructor, DraftSave(course, None, fake_encrypted_item()))
     class_answer = world.accept(
         instructor, ClassAnswer(course, None, None, "When is it due?", "On Friday.", ())
@@ -400,6 +404,8 @@ def _build_scenario() -> Scenario:
         ClassAnswerWithdraw(class_answer),
         SubmissionWithdraw(submission),
         SubmissionAccept(closed, held),
+        SubmissionDismiss(rejected),
+        RejectionSeen(rejected),
         save_mark,
         RegradeWindowSet(assignment, START + DAY),
         OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from lms_desktop.school import records, revisions, rules
-from lms_desktop.school.audit import audit
+from lms_desktop.school.audit import audit, rejections
 from lms_desktop.school.courses import announcements, assignments, courses, drafts, materials, overrides
 from lms_desktop.school.discussions import discussions
 from lms_desktop.school.gradebook import gradebook
@@ -79,6 +79,8 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (quizzes.list_attempt_secrets, (1,)),
     (quizzes.list_running_exams, (1,)),
     (drafts.list_drafts, (1,)),
+    (rejections.list_own_rejections, (1,)),
+    (rejections.list_rejected_work, (1,)),
     (drafts.list_due_drafts, (1,)),
     (receipt_verification.list_pending_claims, (1,)),
     (revisions.list_edit_conflicts, (1, 0)),

@@ -27,6 +27,7 @@ from lms_desktop.school import (
 )
 from lms_desktop.school.audit import audit
 from lms_desktop.school.audit.audit import AuditRow
+from lms_desktop.school.audit.rejections import record_rejection
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses.courses import (
     Course,
@@ -179,6 +180,7 @@ class AppliedCommand:
     command: Command
     context: rules.CommandContext
     result: rules.ApplyResult
+    is_recorded: bool = False
 
 
 def apply(db: sqlite3.Connection, kind: int, body: bytes, context: rules.CommandContext) -> rules.ApplyResult:
@@ -293,6 +295,14 @@ class World:
         assert len(after.pop("school_audit")) == len(before.pop("school_audit")) + 1
         assert after == before
         return Outcome(result.code)
+
+    def reject_and_record(self, author: int, command: Command) -> int:
+        """Like `reject`, but also record the rejection as the ledger does. Return the command's record ID."""
+        self.reject(author, command)
+        applied = self.log[-1]
+        applied.is_recorded = True
+        record_rejection(self.db, command.KIND, command.body(), applied.context, applied.result)
+        return applied.context.record_id
 
     def audit(
         self,

@@ -311,6 +311,11 @@ def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab:
                 f"receipt-{arrival.code}.lms",
                 encode(arrival),
             )
+            await tab.open("")
+            await tab.wait_for("The assignment had been archived.")
+            assert "Your submission was rejected" in tab.root.text
+            await tab.press("Clear notice")
+            assert "Your submission was rejected" not in await tab.open()
 
     with_phone(lab, scenario)
 

@@ -68,7 +68,8 @@ class GradebookCell(NamedTuple):
         missing_files: Required files that the submission lacks.
         extended: The end of the student's extension, in Unix ms.
         has_conflict: It is a manual draft that replaced a colleague's grade unseen.
-        is_held: Work arrived after the closing date, and staff have yet to accept it.
+        is_held: Work arrived after the closing date or was rejected, and staff have yet to accept it.
+        is_held_rejected: That work was rejected.
     """
 
     latest: GradeMark = GradeMark()
@@ -85,6 +86,7 @@ class GradebookCell(NamedTuple):
     has_conflict: bool = False
     granted: GrantedTime = NO_GRANTED_TIME
     is_held: bool = False
+    is_held_rejected: bool = False
 
 
 class GradebookLine(NamedTuple):

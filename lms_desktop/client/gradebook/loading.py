@@ -280,6 +280,7 @@ class GradebookLoader:
                 needs_grading=status.needs_grading,
                 late=is_late(status),
                 is_held=status.held is not None,
+                is_held_rejected=status.is_held_rejected,
                 granted=granted_to(status),
                 extended=status.extended,
                 absences=status.absences,

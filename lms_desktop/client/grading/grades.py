@@ -192,6 +192,11 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         return grade.is_blank or awaits_marks(grade) or bool(_rubric_withhold_reason(self, grade))
 
     @property
+    def has_submitted(self) -> bool:
+        """Whether any version can count, even one that was unsubmitted."""
+        return any(version.can_count for version in self.versions)
+
+    @property
     def over_maximum(self) -> bool:
         """Whether the saved score exceeds the maximum, which the author's app should have prevented."""
         return self.saved_grade is not None and (self.saved_grade.points or 0) > self.points
@@ -209,9 +214,9 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
             The row, and a warning if the student has submitted a newer version (otherwise empty).
 
         Raises:
-            KeyError: There is no such version, or it is held.
+            KeyError: There is no such version, or it is held or rejected.
         """
-        by_number = {version.number: version for version in self.versions if not version.held}
+        by_number = {version.number: version for version in self.versions if version.can_count}
         version = None if number is None else by_number[number]
         row = self
         if version != self.counted_version:
@@ -778,18 +783,24 @@ async def preview_release(
         will_release = not reason
         if row.student in conflicts:
             reason = " · ".join(filter(None, (conflicts[row.student], reason)))
-        elif will_release and row.saved_grade is not None and awaits_marks(row.saved_grade):
-            reason = _("answers to grade")
-        elif will_release and row.held is not None:
-            reason = _("After closing")
-        elif will_release and row.current_version is None:
-            reason = _("not submitted")
-        elif will_release and row.is_outdated:
-            reason = _("newer version not graded")
-        elif will_release and row.saved_grade is not None and row.saved_grade.returned is not None:
-            reason = _("with returned files")
+        elif will_release:
+            reason = _release_warning(row)
         lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts))
     return ReleasePreview(assignment, tuple(lines))
+
+
+def _release_warning(row: GradingRow) -> str:
+    if row.saved_grade is not None and awaits_marks(row.saved_grade):
+        return _("answers to grade")
+    if row.held is not None:
+        return _("Rejected") if row.is_held_rejected else _("After closing")
+    if row.current_version is None:
+        return _("not submitted")
+    if row.is_outdated:
+        return _("newer version not graded")
+    if row.saved_grade is not None and row.saved_grade.returned is not None:
+        return _("with returned files")
+    return ""
 
 
 async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[WriteResult, ...]:

@@ -73,7 +73,7 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
     if entry.submission is not None:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
     if entry.held is not None:
-        return _("After closing"), "warning"
+        return _("Rejected") if entry.is_held_rejected else _("After closing"), "warning"
     if entry.is_practice:
         return _("Practice"), ""
     if entry.is_waived:

@@ -199,7 +199,7 @@ class QuizResults:
     @property
     def active_rows(self) -> list[GradingRow]:
         """The students whose attempts a preview covers."""
-        return [row for row in self.grading_list.rows if row.versions and not row.is_inactive]
+        return [row for row in self.grading_list.rows if row.has_submitted and not row.is_inactive]
 
     def _compute(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
         given = {response.item: response for response in version.save.answers.responses}
@@ -394,7 +394,7 @@ class QuizScorer:
         kept: dict[int, SavedScore] = {}
         unchecked = []
         for row in results.grading_list.rows:
-            if not row.versions or not saved_attempts(row):
+            if not row.has_submitted or not saved_attempts(row):
                 continue
             check: ScoreCheck | None = self._session.score_checks.get((self._assignment, row.student))
             if check is None or not check.applies_to(row):
@@ -475,7 +475,7 @@ class QuizScorer:
         seen = {row.student: row.versions for row in last.grading_list.rows} if last else {}
         histories: dict[int, list[AttemptHistory]] = {}
         for row in grading_list.rows:
-            if row.versions:
+            if row.has_submitted:
                 known = last.histories[row.student] if last and seen.get(row.student) == row.versions else []
                 histories[row.student] = [] if any(history.error for history in known) else known
         stale = {student for student, known in histories.items() if not known}
@@ -526,7 +526,7 @@ class QuizScorer:
             session = self._session
             results = await self.load(reread=reread)
             quiz = results.quiz
-            rows = [row for row in results.grading_list.rows if row.versions]
+            rows = [row for row in results.grading_list.rows if row.has_submitted]
             is_archived = results.grading_list.row.archived or results.grading_list.course.archived
             if quiz.settings.practice or is_archived or not rows:
                 return True

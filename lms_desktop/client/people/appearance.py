@@ -12,6 +12,5 @@ async def load_appearance(session: Session) -> AppearanceRow:
 
 async def save_appearance(session: Session, appearance: AppearanceRow) -> None:
     """Queue the user's choice without waiting for it to commit."""
-    await session.send(
-        AppearanceSet(appearance.scheme, appearance.scale_percent), label=_("Appearance"), wait_s=0
-    )
+    command = AppearanceSet(appearance.scheme, appearance.scale_percent, await session.erasure_stamp())
+    await session.send(command, label=_("Appearance"), wait_s=0)

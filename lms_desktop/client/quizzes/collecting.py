@@ -3,6 +3,7 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import chain
 from typing import Final
@@ -120,6 +121,7 @@ async def load_attempt_histories(
         versions = _VersionList(row, submissions[row.attempt], saves.get(row.attempt, []), cutoff, now)
         error = await versions.add_submissions(session, matched)
         versions.add_autosaves()
+        await versions.add_rejected(session)
         return AttemptHistory(row, deadline, tuple(versions.items), error, row.attempt not in taught.started)
 
     histories: list[AttemptHistory] = []
@@ -146,12 +148,15 @@ class _VersionList:
     ) -> None:
         self.items: list[AttemptVersion] = []
         self._counted = row.submission
-        self._submissions = submissions
+        self._submissions = [sent for sent in submissions if not sent.is_rejected]
+        self._rejected = [sent for sent in submissions if sent.is_rejected]
         self._autosaved = autosaved
         self._cutoff = cutoff
         self._now = now
         # Unless the log had the result in time, a modified app could pick any of its saves afterwards.
-        self._is_undecided = self._is_after_cutoff(min([now, *(sent.timestamp for sent in submissions)]))
+        self._is_undecided = self._is_after_cutoff(
+            min([now, *(sent.timestamp for sent in self._submissions)])
+        )
         self._last = _last_save(autosaved, cutoff, now) if cutoff is not None and self._is_undecided else None
         is_retained = now < row.started + RETENTION_S * 1000
         self._has_evidence = is_retained or any(save.age_ms is not None for save in autosaved)
@@ -178,6 +183,14 @@ class _VersionList:
             self._add(save, None)
         if self._last and self._is_new(self._last):
             self._add(self._last, None)
+
+    async def add_rejected(self, session: Session) -> None:
+        """Add the rejected submissions. They come last, so that they do not count or delay collecting."""
+        for submission in self._rejected:
+            with suppress(CannotDecryptError, NodeRequestError):
+                save = await read_submitted_answers(session, submission)
+                if self._is_new(save):
+                    self._add(save, submission)
 
     def _is_new(self, save: SignedAnswers) -> bool:
         return all(version.save.answers.responses != save.answers.responses for version in self.items)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, FileWriteError
-from lms_desktop.client.latest_values import ReceivedValue, erasure_stamp
+from lms_desktop.client.latest_values import ReceivedValue
 from lms_desktop.client.session import Session
 from lms_desktop.client.synced_autosaves import (
     TYPED_ANSWER_TOPIC,
@@ -238,7 +238,7 @@ class AnswerAutosave:
         session = self._session
         status = await session.status()
         erasure = await own_erasure(session)
-        stamp = await erasure_stamp(session)
+        stamp = await session.erasure_stamp()
         is_erased = self._log_time and erasure.covers(self._log_time, self._erasure_stamp)
         if is_erased and self._replica not in dict(self.answer.clock):
             self.answer = TypedAnswer()

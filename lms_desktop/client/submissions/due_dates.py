@@ -171,6 +171,8 @@ class StudentDeadline:
         """Explain that the latest version arrived after closing, or return an empty string."""
         if self.status.held is None:
             return ""
+        if self.status.is_held_rejected:
+            return _("Your latest version was rejected. It counts only if your instructor accepts it.")
         return _(
             "Your latest version arrived after the assignment closed. It is saved, but counts only if your "
             "instructor accepts it."

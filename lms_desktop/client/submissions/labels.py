@@ -56,6 +56,8 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
         description = format_collected(version.queued_at, zone, now)
         if version.is_current:
             return description, _("Collected"), "warning" if version.is_late else "success"
+    if version.rejection:
+        description = "  ·  ".join((description, _("Accepted by staff")))
     if version.held:
         return description, _("After closing"), "warning"
     if not version.is_current:
@@ -87,6 +89,8 @@ def version_notice(details: AssignmentDetails) -> tuple[str, str]:
     """Say why the student's latest version is not the one that counts."""
     deadline = details.deadline
     current = details.current_version
+    if details.rejection is not None:
+        return " ".join((_("Your submission was rejected."), details.rejection.text)), "danger"
     if details.conflicting_version and current:
         return deadline.conflict_text(details.conflicting_version, current.number), "warning"
     return deadline.held_text(), "warning"

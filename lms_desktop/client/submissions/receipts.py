@@ -63,7 +63,7 @@ async def load_receipt(
         timeout_s: Maximum wait; defaults to the connection's receipt timeout.
 
     Raises:
-        NodeRequestError: No receipt has been issued yet.
+        NodeRequestError: No receipt has been issued yet, or the submission was rejected at first.
         CannotDecryptError: The submission cannot be decrypted.
     """
     is_durable, raw, details = await fetch_raw_receipt(
@@ -100,6 +100,10 @@ async def fetch_raw_receipt(
     Returns:
         Whether the submission is durable, the encoded `FileReceipt`, and the decrypted details.
     """
+    if row.rejection:
+        raise NodeRequestError(
+            "rejected", _("Your instructor accepted this version after it was rejected. It has no receipt.")
+        )
     details = session.decryptor.decrypt_as_student(row, SubmissionContent)
     deadline = time.monotonic() + (session.link.timeouts.receipt_s if timeout_s is None else timeout_s)
     while True:

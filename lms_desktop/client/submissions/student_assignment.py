@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from lms_desktop.assessment.annotations import Annotation
+from lms_desktop.client.audit.rejections import RejectionNotice, load_author_notices
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
@@ -79,6 +80,7 @@ class AssignmentDetails:
         versions: The student's committed submissions, newest first.
         conflicting_version: Number of the latest version if it lost a conflict with an earlier one.
         pending: Submissions that are still in this computer's outbox, newest first.
+        rejection: The notice of their latest rejected submission, until it is resolved or cleared.
     """
 
     row: AssignmentRow
@@ -89,6 +91,7 @@ class AssignmentDetails:
     conflicting_version: int | None
     pending: tuple[OutboxItem, ...]
     grade: ReleasedGrade | None
+    rejection: RejectionNotice | None = None
 
     @property
     def current_version(self) -> SubmissionRow | None:
@@ -106,7 +109,8 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
     row, override_set, now = await asyncio.gather(
         get_assignment(session, assignment), load_overrides(session), session.now_ms()
     )
-    statuses, versions = await asyncio.gather(
+    notices, statuses, versions = await asyncio.gather(
+        load_author_notices(session),
         session.query(get_student_status, assignment, student, override_set.accommodations),
         session.query(list_submission_versions, assignment, student, override_set.accommodations),
     )
@@ -132,6 +136,9 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         None if conflicting is None else conflicting.number,
         pending,
         grade,
+        next(
+            (each for each in notices if each.is_for_submission and each.row.assignment == assignment), None
+        ),
     )
 
 

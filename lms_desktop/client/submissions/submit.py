@@ -12,6 +12,7 @@ from typing import Annotated
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.client.audit.rejections import list_unrecorded_rejections
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.file_requirements import (
     find_missing_files,
@@ -490,10 +491,10 @@ async def resend_submission(
 
 
 async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
-    """Return the rejected submissions in the local outbox that no later submission supersedes."""
+    """Return the rejected submissions that only the local outbox knows, and that no later one supersedes."""
     rejected = []
-    for item in await session.outbox():
-        if item.state is ItemState.REJECTED and item.kind == Submission.KIND:
+    for item in await list_unrecorded_rejections(session):
+        if item.kind == Submission.KIND:
             assignment = await get_outbox_assignment(session, item)
             if assignment is not None and not await _is_superseded(session, assignment, item):
                 rejected.append(item)

@@ -22,7 +22,7 @@ from lms_desktop.client.errors import ClientError, FileWriteError, InvalidFileEr
 from lms_desktop.client.files.blobs import Progress, upload_files
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.latest_values import ReceivedValue, erasure_stamp
+from lms_desktop.client.latest_values import ReceivedValue
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.synced_autosaves import (
@@ -344,7 +344,7 @@ class Workspace:
             self._needs_checkpoint = not saved.is_stored
 
     async def _save_locally(self, *, is_stored: bool) -> None:
-        local = LocalWorkspace(self.state, is_stored, await erasure_stamp(self.session))
+        local = LocalWorkspace(self.state, is_stored, await self.session.erasure_stamp())
         with contextlib.suppress(FileWriteError):  # An outdated base causes a needless conflict at worst.
             await self.session.local_autosaves.save(self._draft, local)
 

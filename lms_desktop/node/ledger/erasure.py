@@ -1,7 +1,7 @@
 """Erases purged commands from the log, and gives the rules read access to earlier entries.
 
-A purged command is replaced by its erased form (`trust.envelope.ErasedPayload`). Unless it was rejected or a
-duplicate, that includes a tombstone with enough data to replay it.
+A purged command is replaced by its erased form (`trust.envelope.ErasedPayload`). If it left rows in the
+tables, as an accepted command or a recorded rejection, that includes a tombstone from which to replay it.
 
 Other local copies of the command differ between machines, so they are tracked outside the replicated tables
 and deleted by `PurgeCleaner`:
@@ -9,6 +9,7 @@ and deleted by `PurgeCleaner`:
     erasures    (idx, manifest): entries erased from the log whose copies may remain, each with the
                 concatenated manifest hashes of its blobs.
                 `manifest` is the command's blob; NULL if none, or if it arrived erased.
+                A negative `idx` stands for no entry, and only lists blobs.
 
 An erased entry has no signature. A node therefore applies it only once a later committed purge in its log
 names the same command (`PurgeLookahead`). Until then it waits for either the purge or a peer's copy of the
@@ -23,6 +24,7 @@ from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, 
 from lms_desktop.node.ledger.signatures import attested_arrival, attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.audit.rejections import is_recorded_rejection
 from lms_desktop.school.home_access.devices import DeviceGrant
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, PrincipalKind, is_erasable
@@ -168,11 +170,8 @@ class LogHistory:
             self._manifests[index] = b"".join(manifests)
         recorded = self._client_sessions.outcome_at(index)
         tombstone = None
-        if (
-            is_erasable(envelope.kind)
-            and not recorded.code
-            and self._client_sessions.is_original(envelope, index)
-        ):
+        is_accepted = not recorded.code and self._client_sessions.is_original(envelope, index)
+        if is_erasable(envelope.kind) and (is_accepted or is_recorded_rejection(self._db, index)):
             times = attested_times(self._db, self._cluster_id, recorded.envelope_hash, attestations)
             body = without_content(decode(COMMAND_SPECS[envelope.kind].command, envelope.body)).body()
             arrival = attested_arrival(self._db, self._cluster_id, recorded.envelope_hash, attestations)
@@ -196,6 +195,8 @@ def erased_command_ids(db: sqlite3.Connection) -> set[CommandKey]:
         "SELECT l.author, l.client_session, v.seq FROM ledger_outcomes v"
         " JOIN ledger_client_sessions l ON l.number = v.client_session"
         " WHERE v.idx IN (SELECT position FROM school_erased)"
+        " UNION SELECT author, client_session, seq FROM school_rejections"  # a former key consumes no ID
+        " WHERE position IN (SELECT position FROM school_erased)"
     )
     return {(author, bytes(client_session), seq) for author, client_session, seq in rows}
 
@@ -226,7 +227,8 @@ def referenced_blobs(envelope: Envelope) -> list[bytes]:
 class PurgeLookahead:
     """Incrementally scans committed entries for the purge that justifies an erased entry.
 
-    Authors are checked only by their `author_kind`: people may purge anything, and machines only grants.
+    Authors are checked only by their `author_kind`. People may purge anything. Machines may purge grants,
+    rejected commands, and commands that were followed by the erasure of a person.
     Permission and signature are verified when the purge itself is applied.
     `outcome_at` gives the envelope hashes of entries from before a snapshot.
     """
@@ -242,6 +244,7 @@ class PurgeLookahead:
         self._author_kind = author_kind
         self._purge_indexes: dict[tuple[PrincipalKind, bytes], int] = {}
         self._scan_start = self._scan_end = 0
+        self._last_erasure = 0
 
     @property
     def has_unscanned(self) -> bool:
@@ -251,7 +254,7 @@ class PurgeLookahead:
     def is_purged(self, index: int, erased: ErasedPayload) -> bool:
         """Return whether a committed purge after `index` names this command."""
         authors = [PrincipalKind.PERSON]
-        if erased.kind == DeviceGrant.KIND:
+        if erased.kind == DeviceGrant.KIND or erased.code:
             authors.append(PrincipalKind.MACHINE)
 
         def is_named() -> bool:
@@ -259,6 +262,7 @@ class PurgeLookahead:
 
         if not self._scan_start <= index <= self._scan_end:
             self._purge_indexes.clear()
+            self._last_erasure = 0
             self._scan_start = self._scan_end = index
         if not is_named():
             self._scan()
@@ -283,11 +287,17 @@ class PurgeLookahead:
             envelope = Envelope.parse(decode_payload(entry.payload)[0])
             if envelope.kind != Purge.KIND:
                 return ()
-            indexes = decode(Purge, envelope.body).entries
+            purge = decode(Purge, envelope.body)
         except WireError:
             return ()
         author = self._author_kind(envelope.author)
-        return [(author, self._envelope_hash_at(index)) for index in indexes if index < entry.index]
+        if author is PrincipalKind.PERSON and purge.person is not None:
+            self._last_erasure = entry.index
+        return [
+            (PrincipalKind.PERSON if index < self._last_erasure else author, self._envelope_hash_at(index))
+            for index in purge.entries
+            if index < entry.index
+        ]
 
     def _envelope_hash_at(self, index: int) -> bytes:
         entry = self._log.entry(index)

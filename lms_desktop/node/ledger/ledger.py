@@ -33,6 +33,7 @@ from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Serv
 from lms_desktop.protocol.peers import GENESIS_EPOCH_ID
 from lms_desktop.school import rules
 from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.audit.rejections import record_rejection
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.machines.lifecycle import SchoolRecovery, parse_recovery_entry
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
@@ -360,16 +361,24 @@ class Ledger(LedgerView):
         author = self._authors.find(envelope.author)
         if author is None or author.public is None:
             return self._reject(entry, parsed, Outcome.UNKNOWN_AUTHOR)
-        cluster_id = self._require_cluster_id()
-        if not self._signatures.is_signed(cluster_id, parsed, author.public):
-            return self._reject(entry, parsed, Outcome.BAD_SIGNATURE)
+        if not self._signatures.is_signed(self._require_cluster_id(), parsed, author.public):
+            return self._reject_signature(entry, parsed, envelope)
         sequence_check = self._client_sessions.check_sequence(envelope, parsed.envelope_hash)
         if isinstance(sequence_check, FinalOutcome):
             self._client_sessions.record_duplicate(entry.index, sequence_check.index)
             return self._record(entry, ApplyResult(sequence_check.code), parsed)
         if sequence_check is not None:
             return self._reject(entry, parsed, sequence_check)
-        context = rules.CommandContext(
+        context = self._context(entry, parsed, envelope, author)
+        if not guarded:
+            return self._apply_rules(entry, parsed, envelope, context)
+        return self._apply_guarded(entry, parsed, envelope, context)
+
+    def _context(
+        self, entry: Entry, parsed: ParsedCommand, envelope: Envelope, author: rules.Principal | None = None
+    ) -> rules.CommandContext:
+        cluster_id = self._require_cluster_id()
+        return rules.CommandContext(
             entry.index,
             self.timestamp,
             envelope.author,
@@ -384,9 +393,31 @@ class Ledger(LedgerView):
             self._history,
             arrival=attested_arrival(self._db, cluster_id, parsed.envelope_hash, parsed.attestations),
         )
-        if not guarded:
-            return self._apply_rules(entry, parsed, envelope, context)
-        return self._apply_guarded(entry, parsed, envelope, context)
+
+    def _reject_signature(self, entry: Entry, parsed: ParsedCommand, envelope: Envelope) -> EntryOutcome:
+        """Reject a command that its author's current key did not sign. Record it if a former key did."""
+        if not self.is_signed_by_any_key(envelope):
+            return self._reject(entry, parsed, Outcome.BAD_SIGNATURE)
+        context = self._context(entry, parsed, envelope)
+        result = rules.rejection_result(context, envelope.kind, Outcome.BAD_SIGNATURE)
+        return self._record(
+            entry, self._try_record_rejection(envelope.kind, envelope.body, context, result), parsed
+        )
+
+    def _try_record_rejection(
+        self, kind: int, body: bytes, context: rules.CommandContext, result: ApplyResult
+    ) -> ApplyResult:
+        """Like `record_rejection`, but a crash, which is deterministic, leaves the tables unchanged."""
+        is_repeat = self._is_repeat(context)
+        self._db.execute("SAVEPOINT ledger_rejection")
+        try:
+            return record_rejection(self._db, kind, body, context, result, is_repeat=is_repeat)
+        except _PROGRAMMING_ERRORS:
+            _log.exception("could not record the rejection of entry %d, command kind %d", context.index, kind)
+            self._db.execute("ROLLBACK TO ledger_rejection")
+            return result
+        finally:
+            self._db.execute("RELEASE ledger_rejection")
 
     def _apply_rules(
         self, entry: Entry, parsed: ParsedCommand, envelope: Envelope, context: rules.CommandContext
@@ -400,6 +431,8 @@ class Ledger(LedgerView):
                 self._halt_outdated(entry.index)
                 return None
             result = rules.apply_command(self._db, envelope.kind, envelope.body, context)
+            if result.code:
+                result = self._try_record_rejection(envelope.kind, envelope.body, context, result)
         except EntriesMissingError:  # The rule has written nothing yet.
             self.blocked_index = entry.index
             return None
@@ -505,7 +538,8 @@ class Ledger(LedgerView):
         if erased.code == Outcome.SEQ_GAP:
             return ApplyResult(erased.code)
         if erased.code != Outcome.ACCEPTED:
-            return rules.rejection_result(context, kind, erased.code)
+            result = rules.rejection_result(context, kind, erased.code)
+            return self._try_record_rejection(kind, body, context, result) if erased.tombstone else result
         try:
             return rules.apply_command(self._db, kind, body, context)
         except _PROGRAMMING_ERRORS:

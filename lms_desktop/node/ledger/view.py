@@ -12,13 +12,18 @@ from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.ledger.signatures import AuthorCache, SignatureVerifier, attested_arrival
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school import rules
+from lms_desktop.school.audit.rejections import is_kept_submission, record_rejection
 from lms_desktop.school.machines import lifecycle
 from lms_desktop.school.machines.machines import storage_node_ids
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import list_signing_keys
+from lms_desktop.school.submissions.receipt_verification import parse_submission
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.wire import InvalidDataError, decode, encode
 
 FIRST_EPOCH: Final = 1
+_DRY_RUN_INDEX: Final = 1 << 62
 _log = logging.getLogger(__name__)
 
 
@@ -171,21 +176,50 @@ class LedgerView:
             now: Cluster time in Unix ms. The ledger's own stands still while nothing commits.
             after: The commands, each with its arrival proof, that would be applied first.
         """
-        cluster_id = self._require_cluster_id()
         with rules.rolled_back(self._db):
-            for index, (command, proof) in enumerate([*after, (envelope, arrival)], start=1 << 62):
-                proofs = [proof] if proof else []
-                context = rules.CommandContext(
-                    index,
-                    now,
-                    command.author,
-                    command.client_session,
-                    command.seq,
-                    cluster_id,
-                    arrival=attested_arrival(self._db, cluster_id, envelope_hash(command.raw), proofs),
-                )
+            for index, (command, proof) in enumerate([*after, (envelope, arrival)], start=_DRY_RUN_INDEX):
+                context = self._dry_run_context(index, command, proof, now)
                 result = rules.apply_command(self._db, command.kind, command.body, context)
         return int(result.code)
+
+    def keeps_rejected(self, envelope: Envelope, now: int) -> bool:
+        """Return whether a submission was kept for staff when it was rejected, or would be at `now`.
+
+        Storage nodes must then store its blob. It may be signed with a former key.
+        """
+        submission = parse_submission(envelope.raw)
+        if submission is None or not self.is_signed_by_any_key(envelope):
+            return False
+        context = self._dry_run_context(_DRY_RUN_INDEX, envelope, None, now)
+        result = rules.rejection_result(context, envelope.kind, Outcome.INVALID)
+        is_repeat = self._is_repeat(context)
+        with rules.rolled_back(self._db):
+            record_rejection(self._db, envelope.kind, envelope.body, context, result, is_repeat=is_repeat)
+            return is_kept_submission(self._db, context.record_id, submission.manifest)
+
+    def _dry_run_context(
+        self, index: int, envelope: Envelope, arrival: bytes | None, now: int
+    ) -> rules.CommandContext:
+        cluster_id = self._require_cluster_id()
+        proofs = [arrival] if arrival else []
+        return rules.CommandContext(
+            index,
+            now,
+            envelope.author,
+            envelope.client_session,
+            envelope.seq,
+            cluster_id,
+            arrival=attested_arrival(self._db, cluster_id, envelope_hash(envelope.raw), proofs),
+        )
+
+    def _is_repeat(self, context: rules.CommandContext) -> bool:
+        return context.seq < self.next_seq(context.author, context.client_session)
+
+    def is_signed_by_any_key(self, envelope: Envelope) -> bool:
+        """Return whether the author's current key, or one that was replaced, signed the envelope."""
+        cluster_id = self._require_cluster_id()
+        keys = list_signing_keys(self._db, envelope.author)
+        return any(envelope.verify(cluster_id, key.public) for key in keys)
 
     def is_signed(self, envelope: Envelope) -> bool:
         """Return whether the author's current key signed the envelope for this cluster."""

@@ -186,6 +186,10 @@ class BlobReplicator:
             and attestation.verify(self._require_cluster_id() + envelope_hash(envelope.raw), record.public)
         )
 
+    def keeps_rejected(self, envelope: Envelope) -> bool:
+        """Return whether the ledger keeps this command and its blob for staff, even if it is rejected."""
+        return self._ledger.keeps_rejected(envelope, self._host.cluster_time_ms())
+
     def other_storage_nodes(self) -> list[int]:
         """Return the machine numbers of all storage nodes except this one."""
         return [
@@ -287,6 +291,8 @@ class BlobReplicator:
 
     def _confirms_rejection(self, item: Item, error: PeerError) -> bool:
         """Return whether the local ledger agrees with a storage node that the command cannot be accepted."""
+        if error.code in (BAD_SIGNATURE, REJECTED) and self.keeps_rejected(item.envelope):
+            return False  # Staff can still accept it, so its blob must be stored first.
         if error.code == BAD_SIGNATURE:  # The author's keys were reset while it waited.
             return not self._ledger.is_signed(item.envelope)
         now = self._host.cluster_time_ms()
@@ -365,7 +371,7 @@ class BlobReplicator:
         return attestation
 
     def _validate(self, envelope: Envelope, manifest: Manifest, digest: bytes, arrival: bytes | None) -> None:
-        """Raise `PeerError` unless the command is authentic, acceptable and owns this blob."""
+        """Raise `PeerError` unless the command is authentic, acceptable or kept, and owns this blob."""
         if not self._ledger.is_storage_node(self._machine):
             raise PeerError("not_a_storage_node", "This machine is not a storage node")
         outcome = self._ledger.outcome(envelope.author, envelope.client_session, envelope.seq)
@@ -385,14 +391,16 @@ class BlobReplicator:
             code = outcome.code
         else:
             code = Outcome.SEQ_USED
-        if code:
+        if code and not self.keeps_rejected(envelope):
             raise PeerError(REJECTED, outcome_text(code))
 
     def _verify_author(self, envelope: Envelope) -> None:
         author = rules.get_principal(self._ledger.db, envelope.author)
         if author is None or author.public is None:
             raise PeerError("unknown_author", "This storage node does not know the author yet")
-        if not envelope.verify(self._require_cluster_id(), author.public):
+        if not envelope.verify(self._require_cluster_id(), author.public) and not self.keeps_rejected(
+            envelope
+        ):
             raise PeerError(BAD_SIGNATURE, "The signature is invalid")
 
     def _require_cluster_id(self) -> bytes:
@@ -521,6 +529,8 @@ class _ReplicationJob:
         """Update an accepted item's receipt. Return whether the item is finished."""
         replicator = self._replicator
         item = self._item
+        if item.state is ItemState.REJECTED:
+            return self._finish_rejected()
         durable = replicator._looks_durable(item)
         attestations = dict(item.attestations)
         if has_trait(item.envelope.kind, Trait.RECEIPT) and (
@@ -539,6 +549,15 @@ class _ReplicationJob:
         else:
             replicator._outbox.finish(item)
         replicator._on_change(item)
+        return True
+
+    def _finish_rejected(self) -> bool:
+        """A rejected item gets no receipt. It is finished once the storage nodes can copy it among them."""
+        replicator = self._replicator
+        if replicator.other_storage_nodes() and not self._item.attestations:
+            return False
+        replicator._outbox.finish(self._item)
+        replicator._on_change(self._item)
         return True
 
     def _report_progress(self, storage_node: int, done: int, total: int, *, full: bool = False) -> None:

@@ -110,7 +110,7 @@ class OutboxDispatcher:
                 if not self._is_queued(item):
                     self._enqueue(item)
                     self._settle_known(self._queue_of(item))
-            elif item.state is ItemState.ACCEPTED and item.manifest is not None and item.finished_ms is None:
+            elif item.manifest is not None and item.finished_ms is None:
                 self._replicator.replicate(item, self._on_blob_replicated)
 
     def close(self) -> None:
@@ -405,10 +405,7 @@ class OutboxDispatcher:
         if not item.code and item.manifest is None and has_trait(item.envelope.kind, Trait.COURSE_FILES):
             item.manifest = manifest_published_at(self._ledger.db, index)
         if item.code:
-            item.state = ItemState.REJECTED
-            self._outbox.finish(item)
-            if item.manifest is not None:
-                self._replicator.cancel(item)
+            self._reject(item)
         elif item.manifest is not None:
             item.state = ItemState.ACCEPTED
             self._outbox.update(item)
@@ -418,6 +415,19 @@ class OutboxDispatcher:
             item.state = ItemState.DROPPED if is_void and is_own else ItemState.ACCEPTED
             self._outbox.remove(item)
         self._on_change(item)
+
+    def _reject(self, item: Item) -> None:
+        """Finish a rejected item, unless staff can still accept it and no storage node has its blob."""
+        item.state = ItemState.REJECTED
+        if (
+            item.manifest is not None
+            and not item.attestations
+            and self._replicator.keeps_rejected(item.envelope)
+        ):
+            self._outbox.update(item)
+        else:
+            self._outbox.finish(item)
+            self._replicator.cancel(item)
 
 
 def _parse_command(raw: bytes) -> Envelope:

@@ -20,7 +20,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import NodeError, PeerError
 from lms_desktop.node.ledger.client_sessions import CommandKey
-from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
 from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
 from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.dispatcher import OutboxDispatcher
@@ -50,6 +50,7 @@ class HintedHandoff:
 
     Args:
         on_change: Called with a local item when another peer has stored a copy of it.
+        discard: Called with the blobs of an item that is no longer held.
     """
 
     def __init__(
@@ -60,6 +61,7 @@ class HintedHandoff:
         proposals: ProposalRouter,
         replicator: BlobReplicator,
         on_change: Callable[[Item], None],
+        discard: Callable[[Sequence[bytes]], None],
     ) -> None:
         folder = outbox.folder / HANDOFF_DIR
         folder.mkdir(mode=0o700, exist_ok=True)
@@ -71,6 +73,7 @@ class HintedHandoff:
         self._outbox = outbox
         self._replicator = replicator
         self._on_change = on_change
+        self._discard = discard
         self._dispatcher = OutboxDispatcher(
             self._held,
             host,
@@ -218,6 +221,7 @@ class HintedHandoff:
     async def _deliver_held(self, leader_known_s: float) -> None:
         """Erase settled and expired items, which may since have been purged, and propose the rest."""
         finished = self._seen - self._held.items.keys()  # completed by the dispatcher
+        blobs: list[bytes] = []
         for item in self._held.items.values():
             settled = not item.is_pending or self._ledger.outcome(*item.key) is not None
             if settled or (
@@ -225,8 +229,10 @@ class HintedHandoff:
             ):
                 self._dispatcher.cancel(item)
                 finished.add(item.key)
+                blobs += referenced_blobs(item.envelope)
         if finished:
             await self._held.erase(finished)
+            self._discard(blobs)
         self._seen = set(self._held.items)
         if leader_known_s >= self._host.timeouts.handoff_delay_s:
             self._dispatcher.resume()

@@ -11,10 +11,15 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits, outcomes
-from lms_desktop.school.home_access.devices import ended_grant_entries
+from lms_desktop.school.home_access.devices import DeviceGrant, ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.people.erasures import erasure_mark, set_erasure_mark
+from lms_desktop.school.people.erasures import (
+    erasure_mark,
+    schedule_erasure,
+    scheduled_erasures,
+    set_erasure_mark,
+)
 from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_KINDS, record_label
@@ -49,7 +54,8 @@ from lms_desktop.wire import Record
 class Purge(Command):
     """Permanently erase the text, ciphertexts, keys and files of log entries (administrators).
 
-    The entries' existence, authors and effects remain. A machine may purge only grants that have ended.
+    The entries' existence, authors and effects remain. A machine may purge only grants that have ended, and
+    content that predates its person's erasure.
 
     Attributes:
         entries: Log indexes in ascending order. There may be none if `person` is set.
@@ -107,13 +113,13 @@ WHERE s.person = ? AND o.position
 def _require_purge_permission(
     db: Database, command: Purge, ctx: CommandContext, *, is_automatic: bool
 ) -> None:
-    """Administrators may erase anything, machines only ended grants, and staff their courses' overrides."""
+    """Administrators may erase anything, machines what is due, and staff their courses' overrides."""
     if not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR:
         return
     require(command.person is None, Outcome.NOT_ADMINISTRATOR)
     if is_automatic:
-        have_ended = set(command.entries) <= set(ended_grant_entries(db, ctx.timestamp))
-        require(have_ended, Outcome.NOT_ADMINISTRATOR)
+        due = {*ended_grant_entries(db, ctx.timestamp), *scheduled_erasures(db)}
+        require(due.issuperset(command.entries), Outcome.NOT_ADMINISTRATOR)
     else:
         overrides = execute_for_entries(db, _TAUGHT_OVERRIDES, command.entries, ctx.author)
         require(len(overrides) == len(command.entries), Outcome.NOT_ADMINISTRATOR)
@@ -150,6 +156,27 @@ def _erase_entries(db: Database, erased_forms: _ErasedForms, ctx: CommandContext
     return newly_erased
 
 
+_UNERASED_CONTENT = """
+SELECT position FROM (
+    SELECT position, command AS kind FROM school_items WHERE student = :person
+    UNION SELECT position, 125 FROM school_grade_files WHERE student = :person
+    UNION SELECT position, kind FROM school_rejections WHERE student = :person)
+WHERE position NOT IN (SELECT position FROM school_erased) AND kind IN ({kinds})
+"""
+
+
+def _erasable_kinds_sql() -> str:
+    return ", ".join(str(kind) for kind in COMMAND_SPECS if is_erasable(kind))
+
+
+def _mark_erasure(db: Database, person: int, ctx: CommandContext) -> None:
+    """Fence off content that is still waiting, and schedule what arrived after the purge was prepared."""
+    set_erasure_mark(db, person, ctx.index)
+    unerased = _UNERASED_CONTENT.format(kinds=_erasable_kinds_sql())
+    for (index,) in db.execute(unerased, {"person": person}).fetchall():
+        schedule_erasure(db, index)
+
+
 @rule(
     Purge,
     164,
@@ -172,12 +199,15 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     erased_forms = _require_erasable(command.entries, ctx)
     newly_erased = _erase_entries(db, erased_forms, ctx)
     effects = tuple((index, erased_hash) for index, (_kind, erased_hash) in newly_erased.items())
+    unschedule = "DELETE FROM school_scheduled_erasures WHERE position"
+    execute_for_entries(db, unschedule, erased_forms)
     if is_automatic:
-        return RuleResult(effects, Changes.ERASED, audited=False)
+        has_work = any(kind != DeviceGrant.KIND for kind, _hash in newly_erased.values())
+        return RuleResult(effects, ~Changes.NOTHING if has_work else Changes.ERASED, audited=False)
     if command.person is not None:
         end_grants(db, "person", command.person)
         if active_rules_version(db) >= 2:
-            set_erasure_mark(db, command.person, ctx.index)
+            _mark_erasure(db, command.person, ctx)
     return RuleResult(
         effects, ~Changes.NOTHING, person=command.person, count=len(newly_erased), subject=command.reason
     )
@@ -290,8 +320,7 @@ def list_erasable_entries(db: Database, person: int) -> list[ErasableEntryRow]:
     Names are listed by `list_name_entries`. Overrides about the person are omitted, because their subject is
     encrypted.
     """
-    kinds = ", ".join(str(kind) for kind in COMMAND_SPECS if is_erasable(kind))
-    sql = _CONTENT.format(kinds=kinds, naming=_NAME_KINDS)
+    sql = _CONTENT.format(kinds=_erasable_kinds_sql(), naming=_NAME_KINDS)
     return fetch_rows(ErasableEntryRow, db.execute(sql, {"person": person}))
 
 

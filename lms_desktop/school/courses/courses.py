@@ -15,6 +15,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import ErasureStamp, get_erasure_stamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, role_of
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
 from lms_desktop.school.remote import Remote
@@ -679,6 +680,7 @@ class StaffKeyRow(Row):
     public: bytes
     rules_version: int
     signature: bytes
+    erasure_stamp: ErasureStamp = 0
 
 
 class KeyGenerationRow(Row):
@@ -816,7 +818,7 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
         """,
         {"course": course, "student": student},
     )
-    return fetch_rows(StaffKeyRow, cursor)
+    return fetch_rows(StaffKeyRow, cursor, lambda _row: {"erasure_stamp": get_erasure_stamp(db)[0].stamp})
 
 
 @query(remote=Remote("students"))

@@ -191,7 +191,16 @@ CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, positi
 CREATE INDEX IF NOT EXISTS school_drafts_position ON school_drafts (position);
 CREATE INDEX IF NOT EXISTS school_drafts_scheduled ON school_drafts (scheduled_at)
     WHERE scheduled_at IS NOT NULL;
+CREATE TABLE IF NOT EXISTS school_unpublished_assignments (
+    assignment INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    successor INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_unpublished_assignments_successor
+    ON school_unpublished_assignments (successor);
 """)
+"""An unpublished assignment's ``successor`` is the draft or assignment that it has since become."""
 
 _WORK_ACTIVITY = """
     SELECT 1 FROM school_submissions WHERE assignment = :id
@@ -223,7 +232,7 @@ _ACTIVITY_QUERIES = {
 def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> RuleResult:
     require_instructor(db, command.course, ctx)
     require(command.content.student is None, Outcome.FOR_STAFF_ONLY)
-    validate_encrypted_item(db, command.course, ctx.author, command.content)
+    validate_encrypted_item(db, command.course, 0, command.content)
     params = (command.replaces, command.course)
     replaced = db.execute("SELECT draft FROM school_drafts WHERE draft = ? AND course = ?", params).fetchone()
     item_type, title, subject_index = _find_unpublishable(db, *params)
@@ -237,6 +246,9 @@ def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> 
     stable_id = _carry_over(db, command.course, command.replaces, draft)
     if item_type:
         _unpublish(db, item_type, command.replaces)
+    if item_type == "assignment":
+        values = (command.replaces, command.course, draft, ctx.index)
+        db.execute("INSERT OR REPLACE INTO school_unpublished_assignments VALUES (?, ?, ?, ?)", values)
     if replaced is not None:
         _delete_draft(db, replaced[0])
     conflicting = command.replaces is not None and replaced is None and not item_type
@@ -286,7 +298,7 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
 
 
 def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
-    """Move an item's tutor settings, overrides and extra attempts to its new ID, and return its stable ID.
+    """Move settings, overrides, extra attempts and rejected work to an item's new ID. Return its stable ID.
 
     An item gets a new ID each time it is saved as a draft, published or unpublished.
     """
@@ -302,7 +314,20 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:
     if row is None:
         return new
     db.execute("UPDATE school_attempt_grants SET assignment = :new WHERE assignment = :old", params)
+    db.execute(
+        "UPDATE school_submissions SET assignment = :new WHERE assignment = :old AND rejection", params
+    )
+    db.execute("UPDATE school_unpublished_assignments SET successor = :new WHERE successor = :old", params)
     return int(row[0])
+
+
+def find_assignment(db: Database, assignment: int) -> tuple[int, int] | None:
+    """Return (course, current ID) of an assignment that is or was published. The ID may be a draft's."""
+    sql = """
+        SELECT course, assignment FROM school_assignments WHERE assignment = :id
+        UNION ALL SELECT course, successor FROM school_unpublished_assignments WHERE assignment = :id"""
+    row: tuple[int, int] | None = db.execute(sql, {"id": assignment}).fetchone()
+    return row
 
 
 def _delete_draft(db: Database, draft: int) -> None:

@@ -116,7 +116,7 @@ def _apply_override(db: Database, command: Override, ctx: CommandContext) -> Rul
     content = command.content
     require(content.student is None and content.group is None, Outcome.FOR_STAFF_ONLY)
     require(len(content.ciphertext) <= limits.MAX_OVERRIDE_BYTES, Outcome.INVALID)
-    validate_encrypted_item(db, course, ctx.author, content)
+    validate_encrypted_item(db, course, 0, content)
     override_count = select_int(
         db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (command.assignment,)
     )

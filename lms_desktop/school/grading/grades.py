@@ -26,6 +26,7 @@ from lms_desktop.school.encrypted_items import (
     validate_student_wrapped_key,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.revisions import is_conflicting_edit
@@ -123,6 +124,7 @@ class GradeFile(Command):
     student: Number
     manifest: ContentHash
     size: FileSize
+    erasure_stamp: ErasureStamp = 0
 
     def attached_blob(self) -> AttachedBlob | None:
         return AttachedBlob(self.manifest, self.size)
@@ -366,6 +368,7 @@ def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> 
 )
 def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
+    require_written_after_erasure(db, command.student, command.erasure_stamp)
     require(
         select_int(
             db, "SELECT coalesce(sum(size), 0) FROM school_grade_files WHERE student = ?", (command.student,)

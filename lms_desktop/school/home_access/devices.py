@@ -1,7 +1,7 @@
 """Grants, which let a device's secret unlock a student's keys (see `trust.devices`).
 
 A grant that ends loses its wrapped keys in the table at once. Its row stays until the log entry is purged,
-which the leader does by itself (`node.home_access.grant_eraser`).
+which the leader does by itself (`node.automatic_eraser`).
 """
 
 from collections.abc import Sequence

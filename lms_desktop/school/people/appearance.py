@@ -5,6 +5,7 @@ from typing import Annotated, Literal
 
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import CommandContext, RuleResult, execute_for_entries, register_tables, rule
@@ -28,6 +29,7 @@ class AppearanceSet(Command):
 
     scheme: Annotated[Scheme, Erasable("system")]
     scale_percent: Annotated[Percent, Erasable(100)]
+    erasure_stamp: ErasureStamp = 0
 
 
 register_tables("""
@@ -53,6 +55,7 @@ def _erase_appearances(db: Database, positions: Sequence[int]) -> None:
     erase=_erase_appearances,
 )
 def _apply_appearance_set(db: Database, command: AppearanceSet, ctx: CommandContext) -> RuleResult:
+    require_written_after_erasure(db, ctx.author, command.erasure_stamp)
     values = (ctx.author, command.scheme, command.scale_percent, ctx.index)
     db.execute("INSERT OR REPLACE INTO school_appearances VALUES (?, ?, ?, ?)", values)
     return RuleResult((), Changes.PEOPLE, student=ctx.author)

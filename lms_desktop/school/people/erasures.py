@@ -5,16 +5,24 @@ that their computer has, so the stamp is a fencing token (Kleppmann, 2016) and n
 from before rules version 2 leave no mark, because the apps of that time stamped nothing.
 """
 
+from typing import Annotated
+
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, query
 from lms_desktop.school.remote import Remote
-from lms_desktop.school.rules import register_tables, select_int
+from lms_desktop.school.rules import register_tables, require, select_int
 from lms_desktop.school.schema import Database
+from lms_desktop.wire import Count, Since
+
+ErasureStamp = Annotated[Count, Since(2)]
+"""The result of `get_erasure_stamp` when content was written."""
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_erasure_marks (
     person INTEGER PRIMARY KEY,
     position INTEGER NOT NULL
 );
+CREATE TABLE IF NOT EXISTS school_scheduled_erasures (position INTEGER PRIMARY KEY);
 """)
 
 
@@ -27,6 +35,21 @@ def erasure_mark(db: Database, person: int) -> int:
     """Return the log index of a person's latest erasure, or 0. Content with a lower stamp predates it."""
     sql = "SELECT coalesce(max(position), 0) FROM school_erasure_marks WHERE person = ?"
     return select_int(db, sql, (person,))
+
+
+def require_written_after_erasure(db: Database, person: int, stamp: int) -> None:
+    """Reject the command if its content about `person` has a stamp from before their erasure."""
+    require(stamp >= erasure_mark(db, person), Outcome.WRITTEN_BEFORE_ERASURE)
+
+
+def schedule_erasure(db: Database, index: int) -> None:
+    """Let a machine purge a log entry whose content predates an erasure that did not name it."""
+    db.execute("INSERT OR IGNORE INTO school_scheduled_erasures VALUES (?)", (index,))
+
+
+def scheduled_erasures(db: Database) -> list[int]:
+    """Return, in ascending order, the indexes given to `schedule_erasure` that are not purged yet."""
+    return [index for (index,) in db.execute("SELECT position FROM school_scheduled_erasures ORDER BY 1")]
 
 
 class ErasureStampRow(Row):

@@ -452,11 +452,13 @@ def require_attempt(
     return None
 
 
-def close_attempt(db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext) -> None:
-    """Make the submission being applied the attempt's result, after `require_attempt` has accepted it."""
+def close_attempt(
+    db: Database, attempt: int, assignment: int, student: int, submission: int, ctx: CommandContext
+) -> None:
+    """Make a submission the result of an attempt, which must be the student's or unknown."""
     if not select_int(db, "SELECT count(*) FROM school_attempts WHERE attempt = ?", (attempt,)):
         _insert_attempt(db, attempt, assignment, student, ctx)
-    db.execute("UPDATE school_attempts SET submission = ? WHERE attempt = ?", (ctx.record_id, attempt))
+    db.execute("UPDATE school_attempts SET submission = ? WHERE attempt = ?", (submission, attempt))
     rows = list_attempts(db, assignment, student)
     if rows and all(row.submission for row in rows):  # Submissions have their own copies of the uploads.
         unlink_blobs(db, AttemptCheckpoint.TYPE, RecordAddress(rows[0].course, assignment, student, 0))

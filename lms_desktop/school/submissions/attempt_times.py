@@ -4,7 +4,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.remote import Remote
 from lms_desktop.school.schema import Database, Numbers
-from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
+from lms_desktop.school.submissions.submission_status import ADMITTED_SQL, SUBMITTED_SQL
 
 
 class AttemptTimeRow(Row):
@@ -41,6 +41,7 @@ def list_attempt_times(
         FROM school_attempts t
         CROSS JOIN school_submissions s
             ON s.assignment = t.assignment AND s.student = t.student AND s.attempt = t.attempt
+            AND {ADMITTED_SQL}
         JOIN school_attempts f
             ON f.assignment = t.assignment AND f.student = t.student AND f.number = t.number
             AND f.reopenings = 0

@@ -49,6 +49,7 @@ from lms_desktop.school.schema import (
     Trait,
     length_range,
 )
+from lms_desktop.school.submissions.submission_status import ADMITTED_SQL
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.receipts import (
@@ -511,10 +512,10 @@ class PendingClaimsRow(Row):
     newest: int
 
 
-_CLAIMS = """
+_CLAIMS = f"""
 SELECT w.*, p.name,
     (SELECT s.submission FROM school_submissions s WHERE s.assignment = w.assignment
-        AND s.student = w.student AND s.file_commitment = w.file_commitment
+        AND s.student = w.student AND s.file_commitment = w.file_commitment AND {ADMITTED_SQL}
         ORDER BY s.position LIMIT 1) AS resubmission
 FROM school_claims w JOIN school_people p ON p.person = w.student
 """

@@ -92,7 +92,8 @@ class SubmissionStatusRow(Row):
         is_selection_unreadable: Students were selected before this one got their current keys, and staff
             have yet to reissue their override.
         opens: The assignment's own date, like `closes`. `availability` applies the extension.
-        held: The newest submission that arrived after the closing date and that staff can accept.
+        held: The newest submission that arrived after closing or was rejected, and that staff can accept.
+        is_held_rejected: It was rejected.
         is_practice: It is a practice quiz, which nobody has to submit.
     """
 
@@ -129,6 +130,7 @@ class SubmissionStatusRow(Row):
     closes: Annotated[int | None, Since(2)] = None
     held: Annotated[int | None, Since(2)] = None
     is_practice: Annotated[bool, Since(2)] = False
+    is_held_rejected: Annotated[bool, Since(2)] = False
 
     @property
     def is_assigned(self) -> bool:
@@ -246,8 +248,13 @@ SUBMITTED_SQL = (
 HELD_SQL = """w.held AND NOT EXISTS (
     SELECT 1 FROM school_submissions x
     WHERE x.assignment = w.assignment AND x.student = w.student AND x.number > w.number
-        AND NOT x.conflicting)"""
-"""Whether submission ``w`` is held, and no later version has counted."""
+        AND NOT x.conflicting AND (x.author = x.student OR NOT w.rejection))"""
+"""Whether submission ``w`` is held, and no later version has counted.
+
+Collected work does not supersede a rejected submission, which may well be the more complete.
+"""
+ADMITTED_SQL = "(NOT s.rejection OR s.accepted_at NOT NULL)"
+"""Whether submission ``s`` was accepted by its rule, or by staff after it was rejected."""
 _PRACTICE = f"(a.quiz IS NOT NULL AND r.grading = {GradingType.UNGRADED:d})"
 _HAS_VERSION_2 = "(SELECT rules_version >= 2 FROM school_settings)"
 """Until then, added fields keep their defaults, so that older apps can read the rows."""
@@ -257,9 +264,7 @@ _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.opens, r.due, r.closes, u.until AS extended, t.submission, {_IS_PRACTICE},
-    (SELECT w.submission FROM school_submissions w
-        WHERE w.assignment = a.assignment AND w.student = e.student AND {HELD_SQL}
-        ORDER BY w.number DESC) AS held,
+    v.submission AS held, coalesce(v.rejection, 0) AS is_held_rejected,
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, {EXEMPT_SQL} AS exempt, r.selected_only,
     CASE WHEN r.selected_only AND u.student IS NULL THEN EXISTS (
@@ -280,6 +285,11 @@ JOIN school_people p ON p.person = e.student
 LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
 LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
 LEFT JOIN school_submissions s ON s.submission = t.submission
+LEFT JOIN school_submissions v ON v.submission = (
+    SELECT w.submission FROM school_submissions w
+    WHERE w.assignment = a.assignment AND w.student = e.student AND {HELD_SQL}
+        AND w.file_commitment <> zeroblob(32)
+    ORDER BY w.number DESC)
 LEFT JOIN school_grades g ON g.grade = t.grade
 LEFT JOIN school_grades h ON h.grade = t.released
 WHERE {{where}}
@@ -466,7 +476,8 @@ def list_held_statuses(
     where = f"""
         (a.assignment, e.student) IN (
             SELECT w.assignment, w.student FROM school_submissions w
-            WHERE {HELD_SQL} AND w.file_commitment <> zeroblob(32))
+            WHERE {HELD_SQL} AND NOT w.rejection AND w.file_commitment <> zeroblob(32))
+        AND NOT v.rejection
         AND e.active AND NOT a.archived AND NOT k.archived {_TAUGHT}"""
     order = "r.due DESC, a.position DESC"
     return _select_statuses(

@@ -1,6 +1,7 @@
 """Submitting and unsubmitting work, and the history of submitted versions."""
 
-from typing import Annotated, Any
+from collections.abc import Mapping
+from typing import Annotated, Any, NamedTuple
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
@@ -29,6 +30,8 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.machines.machines import require_known_machine
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import require_written_after_erasure
+from lms_desktop.school.people.people import InvitationAccept
 from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
 from lms_desktop.school.remote import Remote
@@ -59,6 +62,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.submissions.arrivals import is_trusted_gateway, proof_counts
 from lms_desktop.school.submissions.submission_status import (
+    ADMITTED_SQL,
     FIRST_ACCEPTED_SQL,
     HELD_SQL,
     SUBMITTED_SQL,
@@ -122,7 +126,10 @@ class SubmissionWithdraw(Command):
 
 
 class SubmissionAccept(Command):
-    """Make a held submission the current one (the student's staff). It keeps the time of its arrival."""
+    """Make a held submission the current one (the student's staff). It keeps the time of its arrival.
+
+    This is the only way in which a rejected submission can count. An erased one never can.
+    """
 
     TRAITS = Trait.RESTORABLE
 
@@ -148,11 +155,13 @@ CREATE TABLE IF NOT EXISTS school_submissions (
     conflicting INTEGER NOT NULL,
     withdrawn INTEGER,
     held INTEGER NOT NULL,
-    accepted_at INTEGER
+    accepted_at INTEGER,
+    rejection INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_submissions_assignment ON school_submissions (
     assignment, student);
-CREATE INDEX IF NOT EXISTS school_submissions_student ON school_submissions (student, size);
+CREATE INDEX IF NOT EXISTS school_submissions_student ON school_submissions (
+    student, size, rejection, accepted_at);
 CREATE INDEX IF NOT EXISTS school_submissions_held ON school_submissions (assignment, student) WHERE held;
 CREATE INDEX IF NOT EXISTS school_submissions_position ON school_submissions (position);
 CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
@@ -202,11 +211,12 @@ def _claimed_time(db: Database, command: Submission, student: int) -> int | None
 
     It is recognised by ``queued_at``, because a rule must not depend on the erasable ``file_commitment``.
     """
-    sql = """
+    sql = f"""
         SELECT min(accepted) FROM school_claims q
         WHERE assignment = ? AND student = ? AND queued_at = ? AND NOT EXISTS (
             SELECT 1 FROM school_submissions s
-            WHERE s.assignment = q.assignment AND s.student = q.student AND s.queued_at = q.queued_at)"""
+            WHERE s.assignment = q.assignment AND s.student = q.student AND s.queued_at = q.queued_at
+                AND {ADMITTED_SQL})"""
     claimed: int | None = db.execute(sql, (command.assignment, student, command.queued_at)).fetchone()[0]
     return claimed
 
@@ -221,7 +231,7 @@ def _require_claim(db: Database, assignment: int, student: int) -> None:
     )
 
 
-def _arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int | None:
+def arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int | None:
     """Return when a remote submission reached the gateway, or None if no proof of that counts."""
     if not command.remote:
         return None
@@ -258,13 +268,13 @@ def _check_submission(
     require_known_machine(db, command.machine)
     require(command.details.student is not None, Outcome.WRONG_KEY)
     validate_encrypted_item(db, assignment.course, student, command.details)
-    require(
-        select_int(db, "SELECT coalesce(sum(size), 0) FROM school_submissions WHERE student = ?", (student,))
-        + command.size
-        <= limits.STUDENT_QUOTA_BYTES,
-        Outcome.QUOTA_EXCEEDED,
-    )
+    _require_quota(db, student, command.size)
     return assignment, held
+
+
+def _require_quota(db: Database, student: int, size: int) -> None:
+    sql = f"SELECT coalesce(sum(size), 0) FROM school_submissions s WHERE student = ? AND {ADMITTED_SQL}"
+    require(select_int(db, sql, (student,)) + size <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
 
 
 def _is_conflicting(
@@ -296,9 +306,8 @@ def _is_conflicting(
             return bool(arrived < waiting[0])
     if command.replaces is None:
         return True
-    row = db.execute(
-        "SELECT assignment, student FROM school_submissions WHERE submission = ?", (command.replaces,)
-    ).fetchone()
+    sql = f"SELECT assignment, student FROM school_submissions s WHERE submission = ? AND {ADMITTED_SQL}"
+    row = db.execute(sql, (command.replaces,)).fetchone()
     require(row in (None, (command.assignment, student)), Outcome.UNKNOWN_SUBMISSION)
     return row is not None and current is not None
 
@@ -309,7 +318,7 @@ def _held_versions(db: Database, assignment: int, student: int) -> set[int]:
     return {submission for (submission,) in db.execute(sql, (assignment, student))}
 
 
-def _require_attestations(db: Database, command: Submission, ctx: CommandContext) -> dict[int, int]:
+def require_attestations(db: Database, command: Submission, ctx: CommandContext) -> dict[int, int]:
     """Return {storage node: attestation time}. Reject the command if there are too few.
 
     The submitting machine's own attestation is not trusted and does not count.
@@ -328,6 +337,68 @@ def _require_attestations(db: Database, command: Submission, ctx: CommandContext
     return holders
 
 
+class SubmissionPlacement(NamedTuple):
+    """Where and how a submission is stored. The flags are those of `SubmissionRow`.
+
+    Attributes:
+        assignment: Differs from the command's if that assignment has been unpublished.
+        holders: The result of `require_attestations`.
+        arrived: The result of `arrival_time`.
+    """
+
+    course: int
+    assignment: int
+    holders: Mapping[int, int]
+    arrived: int | None
+    conflicting: bool
+    held: bool
+    rejection: int = 0
+
+
+def store_submission(
+    db: Database, command: Submission, ctx: CommandContext, placement: SubmissionPlacement
+) -> int:
+    """Add a validated submission to its student's history, and return its version number."""
+    student = command.collected_from or ctx.author
+    sql = "SELECT count(*) + 1 FROM school_submissions WHERE assignment = ? AND student = ?"
+    version = select_int(db, sql, (placement.assignment, student))
+    store_item(
+        db,
+        command,
+        ctx,
+        "submission",
+        command.details,
+        course=placement.course,
+        assignment=command.assignment,
+        student=student,
+    )
+    insert(
+        db,
+        "school_submissions",
+        submission=ctx.record_id,
+        assignment=placement.assignment,
+        student=student,
+        number=version,
+        replaces=command.replaces,
+        attempt=command.attempt,
+        machine=command.machine,
+        queued_at=command.queued_at,
+        size=command.size,
+        file_commitment=command.file_commitment,
+        **ctx.origin,
+        earliest_attestation=min(placement.holders.values(), default=None),
+        arrived=placement.arrived,
+        conflicting=placement.conflicting,
+        held=placement.held,
+        rejection=placement.rejection,
+    )
+    db.executemany(
+        "INSERT INTO school_submission_storage_nodes VALUES (?, ?)",
+        [(ctx.record_id, storage_node) for storage_node in placement.holders],
+    )
+    return version
+
+
 @rule(
     Submission,
     100,
@@ -337,57 +408,22 @@ def _require_attestations(db: Database, command: Submission, ctx: CommandContext
 )
 def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
     student = command.collected_from or ctx.author
-    arrived = _arrival_time(db, command, ctx)
+    arrived = arrival_time(db, command, ctx)
     assignment, held = _check_submission(db, command, ctx, arrived)
     current = get_current_records(db, assignment.number, student).submission
     conflicting = held or _is_conflicting(db, command, student, current, ctx, arrived)
     submission = require_new_item(db, ctx)
-    holders = _require_attestations(db, command, ctx)
-    (versions,) = db.execute(
-        "SELECT count(*) FROM school_submissions WHERE assignment = ? AND student = ?",
-        (assignment.number, student),
-    ).fetchone()
-    store_item(
-        db,
-        command,
-        ctx,
-        "submission",
-        command.details,
-        course=assignment.course,
-        assignment=assignment.number,
-        student=student,
-    )
-    insert(
-        db,
-        "school_submissions",
-        submission=submission,
-        assignment=assignment.number,
-        student=student,
-        number=versions + 1,
-        replaces=command.replaces,
-        attempt=command.attempt,
-        machine=command.machine,
-        queued_at=command.queued_at,
-        size=command.size,
-        file_commitment=command.file_commitment,
-        **ctx.origin,
-        earliest_attestation=min(holders.values(), default=None),
-        arrived=arrived,
-        conflicting=conflicting,
-        held=held,
-    )
-    db.executemany(
-        "INSERT INTO school_submission_storage_nodes VALUES (?, ?)",
-        [(submission, storage_node) for storage_node in holders],
-    )
+    holders = require_attestations(db, command, ctx)
+    placement = SubmissionPlacement(assignment.course, assignment.number, holders, arrived, conflicting, held)
+    version = store_submission(db, command, ctx, placement)
     if not conflicting:
         set_current_record(db, assignment.number, student, "submission", submission)
         if command.attempt is not None:
-            close_attempt(db, command.attempt, assignment.number, student, ctx)
+            close_attempt(db, command.attempt, assignment.number, student, submission, ctx)
     return assignment.rule_result(
-        (submission, versions + 1, conflicting, arrived),
+        (submission, version, conflicting, arrived),
         Changes.SUBMISSIONS | Changes.PROGRESS,
-        count=versions + 1,
+        count=version,
         person=command.collected_from,
         student=student,
     )
@@ -396,8 +432,8 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
 @rule(
     SubmissionAccept,
     520,
-    N_("{who} tried to accept work that arrived after closing."),
-    N_("{who} accepted version {number} of “{subject}” by {person} in “{course}” after closing."),
+    N_("{who} tried to accept held work."),
+    N_("{who} accepted held version {number} of “{subject}” by {person} in “{course}”."),
     since=2,
 )
 def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: CommandContext) -> RuleResult:
@@ -405,6 +441,18 @@ def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: Comma
     require(number == command.assignment, Outcome.UNKNOWN_SUBMISSION)
     assignment = require_assignment_staff(db, number, ctx, student)
     require(command.submission in _held_versions(db, number, student), Outcome.SUBMISSION_REPLACED)
+    sql = "SELECT position, attempt, size, rejection FROM school_submissions WHERE submission = ?"
+    position, attempt, size, rejection = db.execute(sql, (command.submission,)).fetchone()
+    require_written_after_erasure(db, student, position)
+    sql = "SELECT 1 FROM school_erased WHERE position = ?"
+    require_no_row(db, Outcome.WRITTEN_BEFORE_ERASURE, sql, (position,))
+    if rejection:
+        _require_quota(db, student, size)
+    if attempt is not None:
+        require(is_quiz(db, number), Outcome.NOT_A_QUIZ)
+        sql = "SELECT 1 FROM school_attempts WHERE attempt = ? AND (assignment, student) <> (?, ?)"
+        require_no_row(db, Outcome.NO_OPEN_ATTEMPT, sql, (attempt, number, student))
+        close_attempt(db, attempt, number, student, command.submission, ctx)
     db.execute(
         "UPDATE school_submissions SET held = 0, conflicting = 0, accepted_at = ? WHERE submission = ?",
         (ctx.timestamp, command.submission),
@@ -467,8 +515,11 @@ class SubmissionRow(EncryptedRow):
         withdrawn: When the student unsubmitted it, or None.
         due: The student's effective due date.
         released_at: When a grade for this version was last released, or None.
-        held: It arrived after the closing date, and staff have not accepted it.
+        held: It arrived after the closing date or was rejected, and staff have yet to decide on it.
         accepted_at: When staff accepted it after it was held, or None.
+        rejection: The `Outcome` with which it was rejected, or 0. It then has no receipt.
+        is_key_replaced: It was rejected, and signed with a key that a passphrase reset has replaced.
+        submitted_to: The ID that its assignment had before it was unpublished, or None.
     """
 
     course_title: str
@@ -493,6 +544,23 @@ class SubmissionRow(EncryptedRow):
     committed: int | None = None
     held: Annotated[bool, Since(2)] = False
     accepted_at: Annotated[int | None, Since(2)] = None
+    rejection: Annotated[int, Since(2)] = 0
+    is_key_replaced: Annotated[bool, Since(2)] = False
+    submitted_to: Annotated[int | None, Since(2)] = None
+
+    @property
+    def context_assignment(self) -> int:
+        return self.submitted_to or self.assignment
+
+    @property
+    def is_rejected(self) -> bool:
+        """Whether it was rejected and staff have not accepted it. Only staff see such a version."""
+        return bool(self.rejection) and self.accepted_at is None
+
+    @property
+    def can_count(self) -> bool:
+        """Whether staff can grade it without accepting it first."""
+        return not (self.held or self.is_rejected)
 
     @property
     def rests_on_gateway(self) -> bool:
@@ -530,7 +598,10 @@ class SubmissionRow(EncryptedRow):
 
 
 _SUBMISSIONS = f"""{ACCOMMODATIONS_CTE}
-SELECT s.*, {ITEM_COLUMNS}, ei.manifest,
+SELECT s.*, {ITEM_COLUMNS}, ei.manifest, nullif(ei.assignment, s.assignment) AS submitted_to,
+    s.rejection AND (s.rejection = {Outcome.BAD_SIGNATURE:d} OR EXISTS (
+        SELECT 1 FROM school_audit y WHERE y.person = s.student AND y.position > s.position
+            AND y.kind = {InvitationAccept.KIND} AND y.code = 0)) AS is_key_replaced,
     {FIRST_ACCEPTED_SQL} AS timestamp, {SUBMITTED_SQL} AS submitted,
     coalesce((SELECT min(q.committed) FROM school_claims q WHERE q.assignment = s.assignment
         AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp) AS committed,
@@ -571,8 +642,8 @@ def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
 def list_submission_versions(
     db: Database, assignment: int, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionRow]:
-    """Return all versions of a student's submission to an assignment, newest first."""
-    where = "s.assignment = ? AND s.student = ? ORDER BY s.number DESC"
+    """Return all versions of a student's submission to an assignment, newest first, except rejected ones."""
+    where = f"s.assignment = ? AND s.student = ? AND {ADMITTED_SQL} ORDER BY s.number DESC"
     return _select_submissions(db, accommodations, where, assignment, student)
 
 
@@ -580,7 +651,7 @@ def list_submission_versions(
 def list_assignment_submissions(
     db: Database, assignment: int, accommodations: Accommodations = (), students: IdFilter = None
 ) -> list[SubmissionRow]:
-    """Return all versions submitted to an assignment, grouped by student, newest first."""
+    """Return all versions submitted to an assignment, even rejected ones, by student and newest first."""
     where = f"s.assignment = ? AND {id_filter_sql('s.student', students)} ORDER BY s.student, s.number DESC"
     return _select_submissions(db, accommodations, where, assignment)
 
@@ -595,8 +666,9 @@ def list_submissions_by_id(db: Database, submissions: Numbers) -> list[Submissio
 def list_student_submissions(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionRow]:
-    """Return every version that a student has submitted in any course, newest first."""
-    return _select_submissions(db, accommodations, "s.student = ? ORDER BY s.position DESC", student)
+    """Return every version that a student has submitted in any course, newest first, except rejected ones."""
+    where = f"s.student = ? AND {ADMITTED_SQL} ORDER BY s.position DESC"
+    return _select_submissions(db, accommodations, where, student)
 
 
 def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:

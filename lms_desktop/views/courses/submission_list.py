@@ -504,6 +504,8 @@ class SubmissionListPage(StudentListPage):
         )
         returned = _("Returned for resubmission") if status.needs_resubmission else ""
         held = _("Work arrived after closing") if status.held else ""
+        if status.is_held_rejected:
+            held = _("Work was rejected")
         return "  ·  ".join(filter(None, (held, returned, late, *reasons)))
 
     async def write_csv(self, path: Path) -> Path:

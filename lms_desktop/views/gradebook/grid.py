@@ -56,7 +56,7 @@ def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | No
             item, mark.points, mark.days_late
         ), "danger" if mark.points > item.points else tone
     if cell.is_held:
-        return _("after closing"), tone
+        return _("rejected") if cell.is_held_rejected else _("after closing"), tone
     if cell.submitted:
         return _("files missing") if cell.missing_files else _("submitted"), tone
     return (_("missing"), "danger") if cell.missing else ("–", tone)
@@ -73,7 +73,9 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
         notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
     if cell.needs_grading and cell.latest.points is not None:
         notes.append(_("Work has arrived since this grade. Open it to choose which version counts."))
-    if cell.is_held:
+    if cell.is_held_rejected:
+        notes.append(_("Work was rejected. Press Enter to view, accept or dismiss it."))
+    elif cell.is_held:
         notes.append(_("Work arrived after closing. Press Enter to view or accept it."))
     if cell.has_conflict:
         notes.append(_("Two graders edited this grade. Check it before you release."))

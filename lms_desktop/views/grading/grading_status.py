@@ -22,7 +22,7 @@ def _waiting_badge(student: GradingRow) -> Badge | None:
     if student.has_regrade_request:
         return _("Regrade request"), "accent"
     if student.held is not None:
-        return _("After closing"), "warning"
+        return _("Rejected") if student.is_held_rejected else _("After closing"), "warning"
     if student.has_stale_zero:
         return _("Work arrived"), "warning"
     if student.is_outdated:
@@ -52,7 +52,7 @@ def _submission_badge(student: GradingRow) -> Badge:
     if student.exempt:
         return _("Exempt") if student.is_assigned else _("Not assigned"), ""
     if student.current_version is None:
-        return (_("Unsubmitted"), "warning") if student.versions else (_("Not submitted"), "")
+        return (_("Unsubmitted"), "warning") if student.has_submitted else (_("Not submitted"), "")
     if student.current_version.is_collected and not student.current_version.attempt:
         return _("Collected"), "accent"
     if student.is_late:

@@ -46,8 +46,8 @@ def describe_work(student: GradingRow, zone: str) -> str:
     if student.exempt and version is None:
         return _("Exempt: not included in totals.")
     if version is None and student.held is not None:
-        return _("Work arrived after closing")
-    if student.current_version is None and student.versions:
+        return _("Work was rejected") if student.is_held_rejected else _("Work arrived after closing")
+    if student.current_version is None and student.has_submitted:
         return _("The student unsubmitted this assignment.")
     if version is None:
         return _("Not submitted. Extension granted.") if is_extended else _("Not submitted.")
@@ -70,6 +70,8 @@ def _describe_version(version: SubmissionRow, zone: str) -> str:
         text = f"{text} {note.format(when=format_datetime(version.committed, zone, now))}"
     if version.is_collected and not version.attempt:
         text = f"{text} {format_collected(version.queued_at, zone, now)}"
+    if version.rejection:
+        text = " ".join((text, _("Rejected at first, then accepted by staff.")))
     return text
 
 

@@ -82,6 +82,8 @@ class VersionPicker(QWidget):
         parts = [title.format(number=version.number)]
         if version.submission == row.submission and not (self._is_quiz or self._is_stale_zero):
             parts.append(_("counts"))
+        if version.is_rejected:
+            parts.append(_("rejected"))
         if version.is_late:
             parts.append(version.late_text)
         return " · ".join(parts)
@@ -92,7 +94,7 @@ class VersionPicker(QWidget):
         current = row.current_version
         is_undecided = row.current_submission not in (None, row.submission, row.declined_submission)
         offered = current if is_undecided else None
-        if shown is not None and shown != counted and not shown.held:  # held work is accepted first
+        if shown is not None and shown != counted and shown.can_count:  # held work is accepted first
             offered = shown
         if self._is_quiz or row.exempt:
             offered = None

@@ -7,18 +7,20 @@ the badge in the header shows them.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Hashable
+from functools import partial
 
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QTabWidget, QWidget
 
+from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, dismiss_submission
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.inbox import InboxItem, InboxKind
-from lms_desktop.client.session import Role
+from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import EmptyState, named, reserve_space, set_visible, vbox
-from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tables import Column, Table
@@ -34,6 +36,7 @@ KIND_LABELS = {
     InboxKind.ASSIGNMENT: (N_("Assignment"), "accent"),
     InboxKind.MATERIAL: (N_("Material"), ""),
     InboxKind.REJECTED: (N_("Rejected"), "danger"),
+    InboxKind.REJECTED_WORK: (N_("Rejected"), "danger"),
     InboxKind.UNSYNCED: (N_("Pending"), "warning"),
     InboxKind.PENDING_REWRAP: (N_("Locked"), ""),
     InboxKind.CONFLICT: (N_("Conflict"), "warning"),
@@ -54,7 +57,7 @@ SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_(
 
 
 def route_for_item(item: InboxItem, role: Role) -> Route | None:
-    """Return the page that an inbox item opens, or None if it opens the sync status dialog."""
+    """Return the page that an inbox item opens, or None if it opens its notice or the sync status."""
     course = Route("course", item.course, item.subtitle)
     match item.kind:
         case InboxKind.ASSIGNMENT | InboxKind.MATERIAL if not item.number:
@@ -78,6 +81,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.QUESTION: Route("staff_questions", 0, _("Discussions"), item.number),
         InboxKind.LATE: grading,
         InboxKind.HELD: grading,
+        InboxKind.REJECTED_WORK: grading if item.number else None,
         InboxKind.CLAIM: grading,
         InboxKind.REGRADE: grading,
         InboxKind.GRADE_CONFLICT: grading,
@@ -99,6 +103,17 @@ def _route_for_conflict(item: InboxItem, role: Role) -> Route:
     if item.course:
         return Route("course", item.course, item.subtitle)
     return Route(ANNOUNCEMENT_ROUTES[role])
+
+
+def show_notice(parent: QWidget, session: Session, notice: RejectionNotice, messages: Notifier) -> Dialog:
+    """Show a rejection in full. Its author can clear the notice, and staff can dismiss a student's work."""
+    is_own = notice.row.author == session.person.number
+    prompt = ConfirmPrompt(notice.heading, notice.text, _("Clear notice") if is_own else _("Dismiss"))
+    action = partial(clear_notice if is_own else dismiss_submission, session, notice.row.rejection)
+    dialog = confirm(parent, "rejection", prompt, messages, action)
+    dialog.cancel_button.setText(_("Close"))
+    dialog.cancel_button.setAccessibleName(_("Close"))
+    return dialog
 
 
 class InboxDialog(Dialog):

@@ -9,6 +9,7 @@ from PySide6.QtGui import QAction, QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client import inbox as inbox_api
+from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.change_filter import ChangeFilter
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
@@ -33,7 +34,7 @@ from lms_desktop.views.screen.page import DeferredDialogs, Page, PageContext, Ro
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.exam_mode import ExamMode
-from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
+from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item, show_notice
 from lms_desktop.views.shell.pending_saves import PendingSaves
 from lms_desktop.views.shell.projector import ProjectorCover
 from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
@@ -550,9 +551,9 @@ class Shell(QWidget):
             self.tasks.start(self._load_edited(), key="edited")
         items = await list_pending_items(self.session)
         accepted = sum(item.accepted for item in items)
-        self._show_status(
-            len(items) - accepted, len(await submit.list_rejected_submissions(self.session)), accepted
-        )
+        rejected = len(await submit.list_rejected_submissions(self.session))
+        rejected += sum(notice.is_for_submission for notice in await load_author_notices(self.session))
+        self._show_status(len(items) - accepted, rejected, accepted)
 
     def _on_event(self, event: Event) -> None:
         if isinstance(event, ConnectionChanged):
@@ -697,6 +698,8 @@ class Shell(QWidget):
         route = route_for_item(item, self.session.person.role)
         if route is not None:
             self.navigate(route)
+        elif item.notice is not None:
+            show_notice(self, self.session, item.notice, self.messages)
         else:
             self.show_sync_status()
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.client.audit.rejections import list_unrecorded_rejections, load_author_notices
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
@@ -117,13 +118,12 @@ def stored_text(copies: int) -> str:
 
 async def rejected_items_text(session: Session) -> str:
     """Describe the user's most recently rejected writes, one per line, with the reasons."""
-    rejected = [item for item in await session.outbox() if item.state is ItemState.REJECTED]
-    rejected.sort(key=lambda item: item.queued_ms, reverse=True)
-    lines = [
+    lines = [f"{notice.heading}. {notice.text}" for notice in await load_author_notices(session)]
+    lines += [
         _("Rejected: {label}").format(label=item.label) + f". {outcome_message(item.code or 0)}"
-        for item in rejected[:MAX_REJECTED_SHOWN]
+        for item in await list_unrecorded_rejections(session)
     ]
-    return "\n".join(lines)
+    return "\n".join(lines[:MAX_REJECTED_SHOWN])
 
 
 def _label(item: OutboxItem) -> str:

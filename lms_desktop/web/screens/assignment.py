@@ -246,7 +246,7 @@ async def receipt(app: App, *, assignment: str, submission: str) -> Element:
     try:
         signed = await load_receipt(session, version=version)
     except NodeRequestError as error:
-        if error.code != "no_receipt":
+        if error.code not in ("no_receipt", "rejected"):
             raise
         return h("p.muted", str(error))
     action = call("assignment.save_receipt", assignment=assignment, submission=submission)

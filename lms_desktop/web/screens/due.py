@@ -2,6 +2,7 @@
 
 import asyncio
 
+from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, load_author_notices
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.formatting import (
@@ -26,7 +27,12 @@ from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
     Content,
+    Effect,
     Element,
+    banner,
+    button,
+    call,
+    card,
     course_class,
     empty,
     h,
@@ -50,7 +56,8 @@ async def show(app: App) -> Element:
     student = session.person.number
     now = now_ms()
     zone = session.zone
-    accommodations, received, courses, recent = await asyncio.gather(
+    notices, accommodations, received, courses, recent = await asyncio.gather(
+        load_author_notices(session),
         load_accommodations(session),
         list_received(session),
         session.query(list_courses, student),
@@ -101,6 +108,7 @@ async def show(app: App) -> Element:
         _("To do"),
         bool(news) and h("button.button.corner", count, type="button", data_jump="news"),
         storable(part("shell.unsent", "uploads")),
+        [_rejection(notice) for notice in notices],
         h(
             "div.columns",
             storable_with_dates(work),  # first, so that it stays in place when the rest arrives
@@ -108,6 +116,17 @@ async def show(app: App) -> Element:
         ),
         subtitle=format_full_date(now, zone),
     )
+
+
+def _rejection(notice: RejectionNotice) -> Element:
+    action = call("due.clear_rejection", rejection=str(notice.row.rejection))
+    actions = h("div.actions", button(_("Clear notice"), action))
+    return card(notice.heading, banner(notice.text, "danger"), actions)
+
+
+async def clear_rejection(app: App, *, rejection: str) -> Effect:
+    sent = await clear_notice(await app.session(), int(rejection))
+    return Effect(_("The notice will be cleared after syncing") if sent.is_pending else "")
 
 
 async def list_received(session: Session) -> set[int | None]:

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits, rules
 from lms_desktop.school.audit.audit import Purge, last_erasure_time
+from lms_desktop.school.audit.rejections import record_rejection
 from lms_desktop.school.courses.announcements import AnnouncementWithdraw
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.discussions.discussions import ClassAnswer
@@ -89,6 +90,9 @@ def replay_with_tombstones(world: World, erased: Collection[int]) -> World:
             )
         else:
             result = apply(copy.db, command.KIND, command.body(), context)
+        if applied.is_recorded:
+            body = (without_content(command) if context.index in erased else command).body()
+            record_rejection(copy.db, command.KIND, body, context, result)
         assert replace(result, audit=None) == replace(applied.result, audit=None), command
     return copy
 

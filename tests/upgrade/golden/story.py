@@ -17,7 +17,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client import records
-from lms_desktop.client.audit import erasure
+from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.staff import save_group, set_staff
@@ -257,6 +257,13 @@ class Story:
         await lab.submit_claiming(self.mia, closed, self.file("held.txt"), now - DAY)
         (status,) = await self.staff.query(get_student_status, closed, self.mia.person.number)
         await extensions.accept_held_submission(self.staff, status)
+        with suppress(CommandRejectedError):
+            await lab.submit_file(self.mia, closed, self.file("rejected.txt"))
+        (notice,) = [
+            each for each in await rejections.load_author_notices(self.mia) if each.row.assignment == closed
+        ]
+        await rejections.dismiss_submission(self.staff, notice.row.rejection)
+        await rejections.clear_notice(self.mia, notice.row.rejection)
 
     async def _grade_essays(self) -> None:
         staff, here, essay, mia = self.staff, self.course, self.ids["essay"], self.mia

@@ -379,7 +379,7 @@ def test_rejected_submission_is_not_reported_as_synced(
         zofia.run(lab.submit_file(session, assignment, SAMPLE))
     zofia.wait_until(lambda: "1 submission rejected" in status.text())
     zofia.press("header.status", settle=False)
-    zofia.wait_for_text("Rejected: Submission for “Tides”. This assignment is closed.")
+    zofia.wait_for_text("Your submission was rejected: “Tides”")
     dialog = zofia.dialog("waiting")
     assert "All work synced" not in zofia.visible_text(dialog)
     assert find_label_problems(dialog) == []

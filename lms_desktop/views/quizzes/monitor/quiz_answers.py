@@ -12,11 +12,17 @@ from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMa
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import ItemBody
+from lms_desktop.client.audit.rejections import describe_key_warning, describe_reason
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.formatting import format_exact_time, now_ms
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
-from lms_desktop.client.quizzes.collecting import AttemptHistory, AttemptVersion, choose_version
+from lms_desktop.client.quizzes.collecting import (
+    AttemptHistory,
+    AttemptVersion,
+    choose_version,
+    load_attempt_histories,
+)
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.quizzes.attempts.review import ResponseCard, numbered
@@ -234,6 +240,8 @@ class QuizAnswersPane(QWidget):
         counted = results.counted(submission.student) if is_current else None
         wanted = (counted.version.submission if counted else None) or submission
         histories = results.histories.get(submission.student, [])
+        if submission.is_rejected:  # Its attempt may still be open, and so is not among the results.
+            histories = await load_attempt_histories(self._page.session, results.quiz, submission.student)
         for history in (part for last in histories for part in (*last.replaced, last)):
             if history.error is not None:
                 self._page.messages.error(history.error)
@@ -346,6 +354,11 @@ def _describe_arrival(attempt: ScoredAttempt, zone: str) -> list[str]:
         notes.append(_("Collected from the student's autosave."))
     if version.save.is_quarantined:
         notes.append(_("Saved with the student's old passphrase, and received after the reset."))
+    if version.submission is not None and version.submission.is_rejected:
+        notes.append(
+            _("It was rejected. {reason}").format(reason=describe_reason(version.submission.rejection))
+        )
+        notes += filter(None, [describe_key_warning(version.submission)])
     if version.is_displaced:
         notes.append(_("Late: these were not the last answers received before the deadline."))
     elif version.is_late and history.deadline is not None:

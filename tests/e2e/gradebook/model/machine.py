@@ -41,6 +41,7 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
+from lms_desktop.client.audit.rejections import dismiss_submission
 from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
@@ -217,6 +218,7 @@ class SchoolYear(RuleBasedStateMachine):
         else:
             with pytest.raises(ClientError, match=NOT_OPEN):
                 await submitting
+            item.work[student].hold(self.today, is_rejected=True)
 
     @rule(student=STUDENTS, title=titles("essay", "report"))
     @blocking
@@ -228,7 +230,32 @@ class SchoolYear(RuleBasedStateMachine):
         path = self.folder / "work.txt"
         path.write_text(f"Held on day {self.today}")
         await submit_claiming(self.students[student], course.items[title], path, self._evening(item.closes))
-        item.work[student].held = self.today
+        item.work[student].hold(self.today)
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def submit_while_closed_by_hand(self, student: str, title: str) -> None:
+        """The work is rejected, as if it had waited on a computer that was off, and is kept for staff."""
+        course, item = self._find(student, title)
+        if item.work[student].extension >= self.today:
+            return
+        path = self.folder / "work.txt"
+        path.write_text(f"Rejected on day {self.today}")
+        await extensions.close_assignment(self.staff, assignment=course.items[title])
+        with pytest.raises(ClientError, match=NOT_OPEN):
+            await submit_file(self.students[student], course.items[title], path)
+        await extensions.close_assignment(self.staff, assignment=course.items[title], closed=False)
+        item.work[student].hold(self.today, is_rejected=True)
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def dismiss_rejected_work(self, student: str, title: str) -> None:
+        course, item = self._find(student, title)
+        row = await self._row(course, title, student)
+        assert row.is_held_rejected == item.work[student].is_held_rejected
+        if row.held is not None and row.is_held_rejected:
+            await dismiss_submission(self.staff, row.held)
+            item.work[student].dismiss()
 
     @rule(student=STUDENTS, title=titles("essay", "report"))
     @blocking
@@ -384,7 +411,7 @@ class SchoolYear(RuleBasedStateMachine):
             return
         index %= len(work.days)
         row = await self._row(course, title, student)
-        versions = [version for version in reversed(row.versions) if not version.held]
+        versions = [version for version in reversed(row.versions) if version.can_count]
         row = grades.choose_version(self.staff, row, versions[index].submission)
         grade = row.latest_grade
         assert grade is not None

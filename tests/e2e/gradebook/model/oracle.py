@@ -84,8 +84,8 @@ class Work:
     adjustment: Fraction | int = 0
     granted: int = 0
     """The number of the attempt that returning the quiz allows."""
-    held: int | None = None
-    """The day of the version that arrived after closing, until it is accepted or superseded."""
+    undecided: list[tuple[int, bool]] = field(default_factory=list)
+    """(day, whether it was rejected) of each held version, until it is accepted, dismissed or superseded."""
     draft: Grade = ()
     released: Grade = ()
 
@@ -100,7 +100,22 @@ class Work:
 
     def submit(self, day: int) -> None:
         self.days.append(day)
-        self.held = None
+        self.undecided = []
+
+    @property
+    def held(self) -> int | None:
+        """The day of the held version that staff are offered."""
+        return self.undecided[-1][0] if self.undecided else None
+
+    @property
+    def is_held_rejected(self) -> bool:
+        return bool(self.undecided) and self.undecided[-1][1]
+
+    def hold(self, day: int, *, is_rejected: bool = False) -> None:
+        self.undecided.append((day, is_rejected))
+
+    def dismiss(self) -> None:
+        self.undecided = [(day, is_rejected) for day, is_rejected in self.undecided if not is_rejected]
 
     def graded_day(self, points: int | None = None) -> Fraction | int | None:
         """Return the day of the version that a new grade is for. A rubric gives it if `points` is None."""

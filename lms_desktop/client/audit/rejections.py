@@ -1,0 +1,171 @@
+"""What authors and staff are told about rejected commands, and clearing those notices."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school.audit import rejections
+from lms_desktop.school.audit.rejections import RejectionRow, RejectionSeen, SubmissionDismiss
+from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
+from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
+from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.records import OwnRecordSave
+from lms_desktop.school.rules import COMMAND_SPECS
+from lms_desktop.school.schema import derive_record_id
+from lms_desktop.school.submissions.submissions import Submission, SubmissionRow
+
+MAX_NOTICES: Final = 20
+
+_REASONS: Final[dict[int, str]] = {
+    Outcome.BAD_SIGNATURE: N_("The passphrase was reset while it was waiting to sync."),
+    Outcome.AUTHOR_INACTIVE: N_("The account had been deactivated."),
+    Outcome.NOT_ENROLLED: N_("The enrolment in the course had ended."),
+    Outcome.COURSE_ARCHIVED: N_("The course had been archived."),
+    Outcome.ASSIGNMENT_ARCHIVED: N_("The assignment had been archived."),
+    Outcome.UNKNOWN_ASSIGNMENT: N_("The assignment had been unpublished."),
+    Outcome.ASSIGNMENT_CLOSED: N_("The assignment had closed."),
+    Outcome.ASSIGNMENT_NOT_OPEN: N_("The assignment was not open yet."),
+    Outcome.INVALID_PERMIT: N_("The extension could not be verified."),
+    Outcome.NO_ATTEMPTS_LEFT: N_("No attempts were left."),
+    Outcome.NO_OPEN_ATTEMPT: N_("The attempt was not in progress."),
+    Outcome.SUBMISSION_TOO_LARGE: N_("The files exceeded the assignment's size limit."),
+    Outcome.QUOTA_EXCEEDED: N_("The storage limit had been reached."),
+}
+"""For a reader who comes later, and may not be the author. Other outcomes use their own message."""
+_HEADINGS: Final = {
+    Submission.KIND: N_("Your submission was rejected: “{title}”"),
+    ThreadCreate.KIND: N_("Your question was rejected: “{title}”"),
+    ThreadPost.KIND: N_("Your reply in a discussion was rejected"),
+    OwnRecordSave.KIND: N_("Your saved work or request was rejected: “{title}”"),
+    GradeDraft.KIND: N_("Your grading was rejected: “{title}”"),
+    GradeCorrect.KIND: N_("Your grading was rejected: “{title}”"),
+    GradeFile.KIND: N_("Your feedback file was rejected: “{title}”"),
+    GradeRelease.KIND: N_("Your release of grades was rejected: “{title}”"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class RejectionNotice:
+    """One or more rejections that are alike. `row` is the newest. `text` says when, why and what to do."""
+
+    row: RejectionRow
+    heading: str
+    text: str
+
+    @property
+    def is_for_submission(self) -> bool:
+        """Whether the rejected command is a submission."""
+        return self.row.kind == Submission.KIND
+
+
+def describe_reason(code: int) -> str:
+    """Say why a command was rejected, in a sentence that suits its author and their staff."""
+    return _(_REASONS[code]) if code in _REASONS else outcome_message(code)
+
+
+def describe_key_warning(version: SubmissionRow) -> str:
+    """Warn staff about rejected work that an old key signed, or return an empty string."""
+    warning = _(
+        "Anyone who knew the student's old passphrase could have written this. Check with the student."
+    )
+    return warning if version.is_key_replaced else ""
+
+
+async def list_own_rejections(session: Session) -> list[RejectionRow]:
+    """Return the user's rejected commands, newest first. There are none before rules version 2."""
+    if not session.supports(RejectionSeen):
+        return []
+    return await session.query(rejections.list_own_rejections, session.person.number)
+
+
+async def load_author_notices(session: Session) -> list[RejectionNotice]:
+    """Return the user's newest `MAX_NOTICES` notices, without those that are cleared or resolved."""
+    groups: dict[tuple[object, ...], list[RejectionRow]] = {}
+    for row in await list_own_rejections(session):
+        if not (row.is_seen or row.is_resolved):
+            groups.setdefault((row.kind, row.code, row.course, row.assignment, row.title), []).append(row)
+    return [_author_notice(group, session.zone) for group in list(groups.values())[:MAX_NOTICES]]
+
+
+async def list_unrecorded_rejections(session: Session) -> list[OutboxItem]:
+    """Return the rejected items of the user's outbox that the ledger has no notice for, newest first."""
+    rejected = [item for item in await session.outbox() if item.state is ItemState.REJECTED]
+    recorded = {row.rejection for row in await list_own_rejections(session)} if rejected else set()
+    unrecorded = (item for item in rejected if derive_record_id(*item.key) not in recorded)
+    return sorted(unrecorded, key=lambda item: item.queued_ms, reverse=True)
+
+
+def _author_notice(group: list[RejectionRow], zone: str) -> RejectionNotice:
+    row = group[0]
+    title = row.title or row.course_title
+    sentences = [_describe_times(row, zone), describe_reason(row.code), _advise_author(row)]
+    if (others := len(group) - 1) > 0:
+        more = ngettext("{n} more like it was rejected.", "{n} more like it were rejected.", others)
+        sentences.insert(2, more.format(n=others))
+    if row.kind in _HEADINGS and (title or row.kind == ThreadPost.KIND):
+        heading = _(_HEADINGS[row.kind]).format(title=title)
+    else:
+        heading = _("Your change was rejected: “{title}”") if title else _("Your change was rejected")
+        heading = heading.format(title=title)
+        if row.kind in COMMAND_SPECS:
+            sentences.insert(0, _(COMMAND_SPECS[row.kind].rejected_template).format(who=row.author_name))
+    return RejectionNotice(row, heading, " ".join(sentences))
+
+
+def _describe_times(row: RejectionRow, zone: str) -> str:
+    rejected = format_datetime(row.timestamp, zone, now_ms())
+    if row.queued_at is None:
+        return _("Rejected: {rejected}.").format(rejected=rejected)
+    submitted = format_datetime(row.queued_at, zone, now_ms())
+    return _("Sent: {submitted}. Rejected: {rejected}.").format(submitted=submitted, rejected=rejected)
+
+
+def _advise_author(row: RejectionRow) -> str:
+    if row.is_dismissed:
+        return _("Your instructor has decided not to accept it. Ask them what to do.")
+    if row.is_kept:
+        return _(
+            "It counts only if your instructor, who has been told, accepts it. Ask them, or submit again."
+        )
+    if row.kind == Submission.KIND:
+        return _("The files were not kept. Submit again, or ask your instructor.")
+    if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.
+        return _("Check that your latest changes are there, and make them again if they are not.")
+    return _("It was not saved. Do it again if you still need it.")
+
+
+async def load_staff_notices(session: Session) -> list[RejectionNotice]:
+    """Return a notice for each rejected submission on which the signed-in staff member can decide."""
+    if not session.supports(SubmissionDismiss):
+        return []
+    notices = []
+    for row in await session.query(rejections.list_rejected_work, session.person.number):
+        heading = _("Work by {name} was rejected: “{title}”").format(name=row.author_name, title=row.title)
+        text = " ".join((_describe_times(row, session.zone), describe_reason(row.code), _advise_staff(row)))
+        notices.append(RejectionNotice(row, heading, text))
+    return notices
+
+
+def _advise_staff(row: RejectionRow) -> str:
+    if not row.is_kept:
+        return _("The files were not kept. Ask the student to submit again.")
+    if not row.assignment:
+        return _("To open or accept it, publish the assignment again.")
+    return _("Open it on the grading page, and accept or dismiss it.")
+
+
+async def clear_notice(session: Session, rejection: int) -> WriteResult:
+    """Remove one of the user's own notices from every computer."""
+    return await session.send(RejectionSeen(rejection), label=_("Clear a notice"))
+
+
+async def dismiss_submission(session: Session, submission: int) -> WriteResult:
+    """Decline a student's rejected submission. They are told.
+
+    Raises:
+        CommandRejectedError: It has been accepted or dismissed already.
+    """
+    return await session.send(SubmissionDismiss(submission), label=_("Dismiss rejected work"))

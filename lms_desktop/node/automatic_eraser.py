@@ -1,0 +1,56 @@
+"""Purges what nobody has to ask for: ended grants, and content that missed its person's erasure.
+
+Grants are purged so that a secret that is found later unlocks nothing.
+"""
+
+import time
+from collections.abc import Sequence
+
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.consensus.proposals import ProposalRouter
+from lms_desktop.node.machine.retention_clock import MAX_STEP_MS
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.school.audit.audit import Purge
+from lms_desktop.school.home_access.devices import ended_grant_entries
+from lms_desktop.school.limits import MAX_PURGE_ENTRIES
+from lms_desktop.school.people.erasures import scheduled_erasures
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope, encode_payload
+from lms_desktop.trust.primitives import random_bytes
+
+
+class AutomaticEraser:
+    """Proposes the purges while this node leads. They are spaced out, because each discards the snapshots."""
+
+    def __init__(self, me: LocalMachine, host: RaftHost, proposals: ProposalRouter) -> None:
+        self._me = me
+        self._host = host
+        self._proposals = proposals
+        self._next_grant_purge = self._next_content_purge = time.monotonic()
+
+    def tick(self) -> None:
+        """Propose the purges that are due. Call once a second."""
+        host = self._host
+        if not host.is_leader:
+            return
+        now = time.monotonic()
+        if now >= self._next_grant_purge and (grants := self._ended_grants()):
+            self._purge(grants, "Ended grants")
+            self._next_grant_purge = now + host.timeouts.grant_purge_interval_s
+        if now >= self._next_content_purge and (content := scheduled_erasures(host.ledger.db)):
+            self._purge(content, "Written before an erasure")
+            self._next_content_purge = now + host.timeouts.content_purge_interval_s
+
+    def _ended_grants(self) -> list[int]:
+        """A purge cannot be undone, so after a jump of the clock only revoked grants count as ended."""
+        ledger = self._host.ledger
+        is_steady = self._host.retention.is_steady_for(MAX_STEP_MS)
+        return ended_grant_entries(ledger.db, ledger.timestamp if is_steady else 0)
+
+    def _purge(self, entries: Sequence[int], reason: str) -> None:
+        me = self._me
+        for start in range(0, len(entries), MAX_PURGE_ENTRIES):
+            purge = Purge(tuple(entries[start : start + MAX_PURGE_ENTRIES]), reason)
+            client_session = random_bytes(CLIENT_SESSION_BYTES)
+            envelope = Envelope(self._host.machine, client_session, 0, purge.KIND, purge.body())
+            signed = envelope.sign(me.cluster.cluster_id, me.identity.signing)
+            self._proposals.submit([(signed, encode_payload(signed.raw, []))])

@@ -1,0 +1,313 @@
+"""Rejected commands, recorded so that their authors and staff are told on every computer (ADR 0056).
+
+Only a command that one of its author's keys signed is recorded. Like the audit log, the table has at most one
+row per log entry, and nothing that a purge would remove.
+"""
+
+from typing import Final
+
+from msgspec.structs import astuple, replace
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.courses.courses import require_staff_for_student, teaches_student_sql
+from lms_desktop.school.courses.drafts import find_assignment
+from lms_desktop.school.encrypted_items import EncryptedItem
+from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
+from lms_desktop.school.people.erasures import erasure_mark, schedule_erasure
+from lms_desktop.school.people.people import Role, get_person
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
+from lms_desktop.school.rules import (
+    COMMAND_SPECS,
+    ORIGIN_COLUMNS,
+    ApplyResult,
+    CommandContext,
+    RuleResult,
+    RuleViolationError,
+    active_rules_version,
+    decode_command,
+    insert,
+    is_erasable,
+    register_tables,
+    require_row,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import Command, Database, Number, Trait
+from lms_desktop.school.submissions.rejected_work import keep_rejected_submission
+from lms_desktop.school.submissions.submissions import Submission
+
+MAX_REJECTION_ROWS: Final = 1_000
+
+
+class RejectionSeen(Command):
+    """Clear the author's notice of a rejection, and of earlier ones that are alike, on every computer."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    rejection: Number
+
+
+class SubmissionDismiss(Command):
+    """Decline a rejected submission, and its student's earlier ones to the same assignment (their staff).
+
+    Files that were kept stay in the history that staff see.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    submission: Number
+
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_rejections (
+    rejection INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    code INTEGER NOT NULL,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    queued_at INTEGER,
+    is_reported INTEGER NOT NULL,
+    is_seen INTEGER NOT NULL DEFAULT 0,
+    is_dismissed INTEGER NOT NULL DEFAULT 0,
+    {ORIGIN_COLUMNS},
+    PRIMARY KEY (position)
+);
+CREATE INDEX IF NOT EXISTS school_rejections_id ON school_rejections (rejection);
+CREATE INDEX IF NOT EXISTS school_rejections_author ON school_rejections (author);
+CREATE INDEX IF NOT EXISTS school_rejections_student ON school_rejections (student);
+CREATE INDEX IF NOT EXISTS school_rejections_course ON school_rejections (course, kind);
+""")
+"""``rejection`` is the command's record ID, ``student`` whom it is about, and an absent ID is 0."""
+
+
+def record_rejection(
+    db: Database, kind: int, body: bytes, ctx: CommandContext, result: ApplyResult, *, is_repeat: bool = False
+) -> ApplyResult:
+    """Record that a person's command was rejected, keep it if it is their work, and add the changes.
+
+    The caller must have verified the signature, with a former key if the code is `BAD_SIGNATURE`. Nothing is
+    recorded before rules version 2, or for a command that is unreadable or will be retried.
+
+    Args:
+        body: The encoded command, or its tombstone.
+        is_repeat: The command's ID has been used, so its author already has an outcome.
+    """
+    command = _recordable_command(db, kind, body, result.code)
+    authors = get_person(db, ctx.author)
+    if command is None or not authors:
+        return result
+    student = (
+        ctx.author if authors[0].role is Role.STUDENT else _named_id(command, "student", "collected_from")
+    )
+    code = result.code
+    if is_erasable(kind) and (
+        code == Outcome.WRITTEN_BEFORE_ERASURE or _predates_erasure(db, command, student)
+    ):
+        code = Outcome.WRITTEN_BEFORE_ERASURE
+        schedule_erasure(db, ctx.index)
+    earlier = select_int(db, "SELECT count(*) FROM school_rejections WHERE rejection = ?", (ctx.record_id,))
+    is_reported = not (is_repeat or earlier or Trait.BOOKKEEPING in command.TRAITS)
+    assignment = _named_id(command, "assignment")
+    course, current = find_assignment(db, assignment) or (_named_id(command, "course"), 0)
+    insert(
+        db,
+        "school_rejections",
+        rejection=ctx.record_id,
+        kind=kind,
+        code=int(code),
+        course=course,
+        assignment=assignment,
+        student=student,
+        queued_at=command.queued_at if isinstance(command, Submission) else None,
+        is_reported=is_reported,
+        **ctx.origin,
+    )
+    if not is_reported:
+        return result
+    if isinstance(command, Submission) and code != Outcome.WRITTEN_BEFORE_ERASURE:
+        keep_rejected_submission(db, command, ctx, int(code))
+    changes = result.changes | Changes.SUBMISSIONS | Changes.PROGRESS
+    return replace(result, changes=changes, scope=(course or None, current or None, student or ctx.author))
+
+
+def _recordable_command(db: Database, kind: int, body: bytes, code: int) -> Command | None:
+    is_final = code == Outcome.BAD_SIGNATURE or code not in SEQ_NOT_CONSUMED
+    version = active_rules_version(db)
+    spec = COMMAND_SPECS.get(kind)
+    if not is_final or version < 2 or spec is None or version < spec.command.SINCE:
+        return None
+    try:
+        return decode_command(db, spec.command, body)
+    except RuleViolationError:
+        return None
+
+
+def _named_id(command: Command, *fields: str) -> int:
+    """Return the ID in the first of these fields that the command has and uses, or 0."""
+    return next(filter(None, (getattr(command, field, None) for field in fields)), 0)
+
+
+def _predates_erasure(db: Database, command: Command, student: int) -> bool:
+    """Return whether the command has content with no stamp from after the student's erasure."""
+    stamps = (
+        getattr(part, "erasure_stamp", 0)
+        for part in (command, *astuple(command))
+        if isinstance(part, Command | EncryptedItem)
+    )
+    return max(stamps) < erasure_mark(db, student)
+
+
+def is_recorded_rejection(db: Database, index: int) -> bool:
+    """Return whether `record_rejection` recorded a log entry, whose erased form then needs a tombstone."""
+    return bool(select_int(db, "SELECT count(*) FROM school_rejections WHERE position = ?", (index,)))
+
+
+def is_kept_submission(db: Database, submission: int, manifest: bytes) -> bool:
+    """Return whether this is a rejected submission that was kept with this blob, and is not erased."""
+    sql = """
+        SELECT count(*) FROM school_submissions s JOIN school_items i ON i.item = s.submission
+        WHERE s.submission = ? AND s.rejection AND i.manifest = ?"""
+    return bool(select_int(db, sql, (submission, manifest)))
+
+
+@rule(
+    RejectionSeen,
+    560,
+    N_("{who} tried to clear a notice."),
+    N_("{who} cleared a notice."),
+    since=2,
+)
+def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandContext) -> RuleResult:
+    sql = """
+        SELECT kind, code, course, assignment, position FROM school_rejections
+        WHERE rejection = ? AND author = ? AND is_reported"""
+    row = require_row(db, Outcome.NOT_OWNER, sql, (command.rejection, ctx.author))
+    sql = """
+        UPDATE school_rejections SET is_seen = 1
+        WHERE author = ? AND (kind, code, course, assignment) = (?, ?, ?, ?) AND position <= ?"""
+    db.execute(sql, (ctx.author, *row))
+    return RuleResult((command.rejection,), Changes.PROGRESS, audited=False, student=ctx.author)
+
+
+@rule(
+    SubmissionDismiss,
+    561,
+    N_("{who} tried to dismiss a rejected submission."),
+    N_("{who} dismissed a rejected submission by {person} in “{course}”."),
+    since=2,
+)
+def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: CommandContext) -> RuleResult:
+    """Dismiss the work, even in an archived course. The student's notice appears again, to say so."""
+    sql = f"""
+        SELECT course, assignment, student, position FROM school_rejections j
+        WHERE rejection = ? AND {_IS_STUDENT_WORK} AND {_IS_UNACCEPTED} AND NOT is_dismissed"""
+    course, assignment, student, position = require_row(
+        db, Outcome.UNKNOWN_SUBMISSION, sql, (command.submission,)
+    )
+    require_staff_for_student(db, course, student, ctx)
+    sql = f"""
+        UPDATE school_rejections AS j SET is_dismissed = 1, is_seen = 0
+        WHERE student = ? AND assignment = ? AND position <= ?
+            AND {_IS_STUDENT_WORK} AND {_IS_UNACCEPTED} AND NOT is_dismissed
+        RETURNING rejection"""
+    dismissed = db.execute(sql, (student, assignment, position)).fetchall()
+    db.executemany("UPDATE school_submissions SET held = 0 WHERE submission = ? AND rejection", dismissed)
+    return RuleResult(
+        (command.submission,),
+        Changes.SUBMISSIONS | Changes.PROGRESS,
+        course=course,
+        person=student,
+        student=student,
+    )
+
+
+class RejectionRow(Row):
+    """A rejected command.
+
+    Attributes:
+        rejection: The command's record ID.
+        code: An `Outcome`.
+        timestamp: When it was rejected, in cluster time.
+        queued_at: When a submission was made, by the clock of its device.
+        assignment: The current ID of its assignment, or 0 if it has none that is published.
+        title: The title of its assignment, even an unpublished one, or "".
+        author_name: Its author's name.
+        is_kept: It is a submission whose files are stored.
+        is_seen: Its author has cleared the notice.
+        is_dismissed: Staff have declined the submission.
+        is_resolved: Staff have accepted the submission, or one that the student made later counts.
+    """
+
+    rejection: int
+    kind: int
+    code: int
+    timestamp: int
+    queued_at: int | None
+    course: int
+    course_title: str
+    assignment: int
+    title: str
+    author: int
+    author_name: str
+    is_kept: bool
+    is_seen: bool
+    is_dismissed: bool
+    is_resolved: bool
+
+
+_IS_STUDENT_WORK = (
+    f"j.is_reported AND j.kind = {Submission.KIND} AND j.author = j.student "
+    f"AND j.code <> {Outcome.WRITTEN_BEFORE_ERASURE:d}"
+)
+_IS_UNACCEPTED = """NOT EXISTS (
+    SELECT 1 FROM school_submissions x WHERE x.submission = j.rejection AND x.accepted_at NOT NULL)"""
+_IS_RESOLVED = f"""(j.kind = {Submission.KIND} AND j.code <> {Outcome.WRITTEN_BEFORE_ERASURE:d} AND EXISTS (
+    SELECT 1 FROM school_submissions x
+    WHERE x.assignment = a.assignment AND x.student = j.student AND NOT x.conflicting
+        AND x.author = x.student AND x.position >= j.position))"""
+_REJECTIONS = f"""
+SELECT j.*, coalesce(a.assignment, 0) AS assignment, coalesce(r.title, d.subject, '') AS title,
+    coalesce(c.title, '') AS course_title, p.name AS author_name, {_IS_RESOLVED} AS is_resolved,
+    EXISTS (SELECT 1 FROM school_submissions x WHERE x.submission = j.rejection AND x.rejection
+        AND x.file_commitment <> zeroblob(32)) AS is_kept
+FROM school_rejections j
+JOIN school_people p ON p.person = j.author
+LEFT JOIN school_unpublished_assignments n ON n.assignment = j.assignment
+LEFT JOIN school_audit d ON d.position = n.position
+LEFT JOIN school_assignments a ON a.assignment = coalesce(n.successor, j.assignment)
+LEFT JOIN school_revisions r ON r.revision = a.revision
+LEFT JOIN school_courses k ON k.course = j.course
+LEFT JOIN school_revisions c ON c.revision = k.revision
+WHERE {{where}}
+"""
+
+
+@query(remote=Remote("author", scoped=False))
+def list_own_rejections(db: Database, author: int) -> list[RejectionRow]:
+    """Return up to `MAX_REJECTION_ROWS` of a person's rejected commands, newest first.
+
+    Those that an erasure has overtaken are left out, like the work itself.
+    """
+    where = (
+        f"j.author = ? AND j.is_reported AND (j.position > ? OR j.code = {Outcome.WRITTEN_BEFORE_ERASURE:d})"
+    )
+    sql = f"{_REJECTIONS.format(where=where)} ORDER BY j.position DESC LIMIT {MAX_REJECTION_ROWS}"
+    return fetch_rows(RejectionRow, db.execute(sql, (author, erasure_mark(db, author))))
+
+
+@query
+def list_rejected_work(db: Database, person: int) -> list[RejectionRow]:
+    """Return the rejected submissions on which a staff member has yet to decide, newest first.
+
+    There is one for each student and assignment, and `MAX_REJECTION_ROWS` at most.
+    """
+    where = f"""j.position IN (
+        SELECT max(j.position) FROM school_staff f CROSS JOIN school_rejections j ON j.course = f.course
+        WHERE f.person = ? AND {_IS_STUDENT_WORK} AND {teaches_student_sql("j.student")}
+            AND j.position NOT IN (SELECT position FROM school_erased)
+        GROUP BY j.student, j.assignment
+    ) AND NOT j.is_dismissed AND NOT {_IS_RESOLVED}"""
+    sql = f"{_REJECTIONS.format(where=where)} ORDER BY j.position DESC LIMIT {MAX_REJECTION_ROWS}"
+    return fetch_rows(RejectionRow, db.execute(sql, (person,)))

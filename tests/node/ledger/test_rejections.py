@@ -1,0 +1,339 @@
+"""Rejected commands are recorded for their authors and staff, and erasures cover work that was waiting."""
+
+import functools
+from collections.abc import Callable
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop import wire
+from lms_desktop.school import limits
+from lms_desktop.school.audit.audit import Purge, list_erasable_entries
+from lms_desktop.school.audit.rejections import (
+    RejectionRow,
+    RejectionSeen,
+    SubmissionDismiss,
+    is_recorded_rejection,
+    list_own_rejections,
+    list_rejected_work,
+)
+from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
+from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
+from lms_desktop.school.discussions.discussions import ThreadCreate
+from lms_desktop.school.grading.grades import GradeDraft, GradeFile
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.appearance import AppearanceSet
+from lms_desktop.school.people.erasures import get_erasure_stamp, scheduled_erasures
+from lms_desktop.school.people.people import PersonInvite, PersonSetActive
+from lms_desktop.school.schema import Command, derive_record_id
+from lms_desktop.school.submissions.submission_status import get_current_records
+from lms_desktop.school.submissions.submissions import (
+    Submission,
+    SubmissionAccept,
+    SubmissionRow,
+    encrypted_blob_manifests,
+    list_assignment_submissions,
+    list_student_submissions,
+)
+from lms_desktop.trust.envelope import Envelope, encode_payload, is_erased
+from tests.node.ledger.test_purge import SignedLog, _are_identical
+from tests.school.test_authorisation import Scenario, scenario
+from tests.school.world import (
+    ADMIN,
+    MACHINE_A,
+    Classroom,
+    World,
+    fake_encrypted_item,
+    make_genesis,
+    seed,
+    signing_key_for,
+)
+
+__all__ = ["scenario"]
+
+
+class Room:
+    """A classroom on a real ledger, where Ann's commands can be signed now and delivered later."""
+
+    def __init__(self, classroom: Classroom) -> None:
+        self.classroom = classroom
+        self.log = SignedLog(classroom.world)
+        self.db = self.log.replica.db
+        self.ann = classroom.ann
+        self.staff = classroom.instructor
+        self.assignment = classroom.assignment
+        self.work = classroom.world.make_submission(self.assignment)
+        self._signed = 0
+
+    def sign(self, command: Command, key: str = "ann") -> Envelope:
+        self._signed += 1
+        client_session = seed(f"waiting {self._signed}")[:16]
+        envelope = Envelope(self.ann, client_session, 0, command.KIND, command.body())
+        return envelope.sign(self.log.cluster_id, signing_key_for(key))
+
+    def deliver(self, envelope: Envelope) -> int:
+        return self.log.put(encode_payload(envelope.raw))
+
+    def send(self, author: int, command: Command) -> int:
+        return self.log.submit(author, command)[1]
+
+    def accept(self, author: int, command: Command) -> int:
+        envelope, code = self.log.submit(author, command)
+        assert code == Outcome.ACCEPTED, Outcome(code).name
+        return record_id(envelope)
+
+    def reset_passphrase(self) -> None:
+        self.accept(ADMIN, PersonInvite(self.ann, signing_key_for("second invitation").public))
+        invitation = self.log.replica.ledger.max_principal_number()
+        self.accept(invitation, self.classroom.world.make_acceptance(self.ann, "new ann"))
+
+    def close(self) -> None:
+        self.accept(self.staff, AssignmentClose(self.assignment, True))
+
+    def erase(self) -> None:
+        entries = tuple(row.position for row in list_erasable_entries(self.db, self.ann))
+        self.accept(ADMIN, Purge(entries, "Request", self.ann))
+
+    def run_scheduled_erasures(self) -> None:
+        self.accept(MACHINE_A, Purge(tuple(scheduled_erasures(self.db)), "Automatic"))
+
+    def versions(self) -> list[SubmissionRow]:
+        return list_assignment_submissions(self.db, self.assignment)
+
+    def own(self) -> list[RejectionRow]:
+        return list_own_rejections(self.db, self.ann)
+
+    def undecided(self) -> list[int]:
+        return [row.rejection for row in list_rejected_work(self.db, self.staff)]
+
+    def current(self) -> int | None:
+        return get_current_records(self.db, self.assignment, self.ann).submission
+
+    def assert_replays(self) -> None:
+        replayed = self.log.replay()
+        assert replayed.ledger.first_unverified_erasure() is None
+        assert _are_identical(self.log.replica, replayed)
+
+
+def record_id(envelope: Envelope) -> int:
+    return derive_record_id(envelope.author, envelope.client_session, envelope.seq)
+
+
+_classroom = functools.cache(Classroom)
+
+
+@pytest.fixture
+def room() -> Room:
+    return Room(_classroom())
+
+
+CAUSES: dict[Outcome, Callable[[Room], object]] = {
+    Outcome.BAD_SIGNATURE: Room.reset_passphrase,
+    Outcome.ASSIGNMENT_CLOSED: Room.close,
+    Outcome.ASSIGNMENT_ARCHIVED: lambda room: room.accept(
+        room.staff, AssignmentArchive(room.assignment, True)
+    ),
+    Outcome.AUTHOR_INACTIVE: lambda room: room.accept(ADMIN, PersonSetActive(room.ann, False)),
+    Outcome.NOT_ENROLLED: lambda room: room.accept(
+        room.staff, CourseUnenrol(room.classroom.course, (room.ann,))
+    ),
+}
+
+
+@pytest.mark.parametrize("code", CAUSES, ids=lambda code: code.name)
+def test_rejected_work_is_kept_and_counts_only_once_staff_accept_it(room: Room, code: Outcome) -> None:
+    waiting = room.sign(room.work)
+    CAUSES[code](room)
+    assert room.deliver(waiting) == code
+
+    (notice,) = room.own()
+    assert (notice.code, notice.title, notice.queued_at) == (code, "Essay", room.work.queued_at)
+    assert notice.is_kept
+    assert room.undecided() == [record_id(waiting)]
+    assert list_rejected_work(room.db, room.classroom.other_instructor) == []
+    assert room.work.manifest in dict(encrypted_blob_manifests(room.db))
+    assert room.current() is None
+    assert list_student_submissions(room.db, room.ann) == []
+    assert room.versions()[0].is_key_replaced == (code is Outcome.BAD_SIGNATURE)
+
+    room.accept(room.staff, SubmissionAccept(room.assignment, record_id(waiting)))
+    (version,) = list_student_submissions(room.db, room.ann)
+    assert version.is_current
+    assert version.penalty_time == notice.timestamp
+    assert room.own()[0].is_resolved
+    assert room.undecided() == []
+
+    room.erase()
+    assert room.work.manifest not in dict(encrypted_blob_manifests(room.db))
+    room.assert_replays()
+
+
+def test_work_in_an_archived_course_can_be_dismissed(room: Room) -> None:
+    room.accept(room.staff, CourseArchive(room.classroom.course, True))
+    waiting = [room.sign(room.work), room.sign(room.work)]
+    assert {room.deliver(each) for each in waiting} == {Outcome.COURSE_ARCHIVED}
+    newest = record_id(waiting[-1])
+    room.accept(room.ann, RejectionSeen(newest))
+    assert all(row.is_seen for row in room.own())
+
+    room.accept(room.staff, SubmissionDismiss(newest))
+    assert room.undecided() == []
+    assert [(row.is_dismissed, row.is_seen) for row in room.own()] == [(True, False)] * 2
+    room.accept(room.staff, CourseArchive(room.classroom.course, False))
+    for each in waiting:
+        assert room.send(room.staff, SubmissionAccept(room.assignment, record_id(each)))
+
+
+def test_a_later_reset_adds_the_warning(room: Room) -> None:
+    room.close()
+    room.deliver(room.sign(room.work))
+    room.reset_passphrase()
+    assert room.versions()[0].is_key_replaced
+
+
+def test_only_the_students_own_later_version_supersedes_rejected_work(room: Room) -> None:
+    room.close()
+    rejected = room.sign(room.work)
+    room.deliver(rejected)
+    collected = room.accept(room.staff, replace(room.work, collected_from=room.ann))
+    assert room.undecided() == [record_id(rejected)]
+    room.accept(room.staff, AssignmentClose(room.assignment, False))
+    room.accept(room.ann, replace(room.work, replaces=collected))
+    assert room.undecided() == []
+    accept = SubmissionAccept(room.assignment, record_id(rejected))
+    assert room.send(room.staff, accept) == Outcome.SUBMISSION_REPLACED
+
+
+def test_forged_and_repeated_commands_tell_nobody(room: Room) -> None:
+    accepted = room.sign(room.work)
+    waiting = room.sign(room.work)
+    assert room.deliver(accepted) == Outcome.ACCEPTED
+    room.reset_passphrase()
+    for envelope in (accepted, room.sign(room.work, key="bo"), waiting, waiting):
+        assert room.deliver(envelope) == Outcome.BAD_SIGNATURE
+    assert [row.rejection for row in room.own()] == [record_id(waiting)]
+    assert len(room.versions()) == 2
+    room.erase()
+    room.assert_replays()
+
+
+def test_a_flood_with_an_old_key_is_bounded_and_blocks_no_real_work(room: Room) -> None:
+    room.reset_passphrase()
+    for _ in range(limits.MAX_KEPT_REJECTIONS + 3):
+        last = room.sign(room.work)
+        room.deliver(last)
+    assert len(room.versions()) == limits.MAX_KEPT_REJECTIONS
+    assert room.undecided() == [record_id(last)]
+    assert not room.own()[0].is_kept
+    assert not room.log.replica.ledger.keeps_rejected(room.sign(room.work), room.log.timestamp)
+    room.accept(room.ann, room.work)
+
+
+def test_kept_work_stays_within_the_quota(room: Room) -> None:
+    large = replace(room.work, size=limits.MAX_SUBMISSION_BYTES)
+    room.accept(room.ann, room.work)
+    room.db.execute("UPDATE school_submissions SET size = ?", (limits.STUDENT_QUOTA_BYTES - large.size,))
+    room.close()
+    waiting = [room.sign(large), room.sign(large)]
+    for envelope in waiting:
+        room.deliver(envelope)
+    assert [row.is_kept for row in room.own()] == [False, True]
+    room.accept(room.staff, replace(room.work, collected_from=room.ann))
+    accept = SubmissionAccept(room.assignment, record_id(waiting[0]))
+    assert room.send(room.staff, accept) == Outcome.QUOTA_EXCEEDED
+
+
+def test_every_kind_of_rejected_command_is_recorded(scenario: Scenario) -> None:
+    room = Room(scenario.classroom)
+    room.reset_passphrase()
+    for command in scenario.commands.values():
+        assert room.deliver(room.sign(command)) == Outcome.BAD_SIGNATURE
+        assert is_recorded_rejection(room.db, room.log.replica.ledger.applied), command
+    room.erase()
+    room.assert_replays()
+
+
+def test_staff_are_told_of_their_own_rejected_grades(room: Room) -> None:
+    room.accept(room.staff, CourseArchive(room.classroom.course, True))
+    room.send(room.staff, GradeDraft(room.assignment, room.ann, None, None, fake_encrypted_item()))
+    (row,) = list_own_rejections(room.db, room.staff)
+    assert (row.kind, row.code, row.title) == (GradeDraft.KIND, Outcome.COURSE_ARCHIVED, "Essay")
+    assert room.own() == []
+
+
+@pytest.mark.parametrize(
+    "cause", [lambda room: None, *CAUSES.values()], ids=["alone", *(code.name for code in CAUSES)]
+)
+def test_an_erasure_covers_waiting_work(room: Room, cause: Callable[[Room], object]) -> None:
+    in_the_future = replace(room.work, queued_at=limits.MAX_TIMESTAMP)
+    question = ThreadCreate(room.classroom.course, None, None, fake_encrypted_item(student=1))
+    waiting = [room.sign(command) for command in (AppearanceSet("dark", 100), question, in_the_future)]
+    cause(room)
+    room.erase()
+    first = room.log.replica.ledger.applied + 1
+    assert not room.log.replica.ledger.keeps_rejected(waiting[-1], room.log.timestamp)
+    assert all(room.deliver(envelope) for envelope in waiting)
+    room.run_scheduled_erasures()
+
+    assert all(is_erased(room.log.replica.log[first + offset].payload) for offset in range(len(waiting)))
+    assert list_erasable_entries(room.db, room.ann) == []
+    assert room.versions() == []
+    assert room.undecided() == []
+    told = [(row.kind, row.code) for row in room.own()]
+    assert told == [(kind.KIND, Outcome.WRITTEN_BEFORE_ERASURE) for kind in (Submission, ThreadCreate)]
+    room.assert_replays()
+
+
+def test_an_erasure_covers_what_staff_wrote_about_the_student(room: Room) -> None:
+    room.erase()
+    grade = GradeDraft(room.assignment, room.ann, None, None, fake_encrypted_item())
+    for command in (grade, GradeFile(room.assignment, room.ann, seed("file"), 10)):
+        assert room.send(room.staff, command) == Outcome.WRITTEN_BEFORE_ERASURE
+    assert len(scheduled_erasures(room.db)) == 2
+    room.accept(room.staff, replace(grade, student=room.classroom.bo))
+
+
+def test_work_written_after_an_erasure_is_accepted(room: Room) -> None:
+    room.erase()
+    details = replace(room.work.details, erasure_stamp=get_erasure_stamp(room.db)[0].stamp)
+    submission = room.accept(room.ann, replace(room.work, details=details, queued_at=0))
+    assert room.current() == submission
+    assert scheduled_erasures(room.db) == []
+
+
+def test_an_erasure_covers_work_that_overtook_it(room: Room) -> None:
+    room.accept(room.ann, room.work)
+    room.close()
+    rejected = room.sign(room.work)
+    room.deliver(rejected)
+    room.accept(ADMIN, Purge((), "Prepared before they arrived", room.ann))
+    accept = SubmissionAccept(room.assignment, record_id(rejected))
+    assert room.send(room.staff, accept) == Outcome.WRITTEN_BEFORE_ERASURE
+    room.run_scheduled_erasures()
+    assert list_erasable_entries(room.db, room.ann) == []
+    room.assert_replays()
+
+
+def test_erased_work_cannot_be_accepted(room: Room) -> None:
+    room.close()
+    rejected = room.sign(room.work)
+    room.deliver(rejected)
+    purge = Purge((room.log.replica.ledger.applied,), "One entry")
+    assert room.send(MACHINE_A, purge) == Outcome.NOT_ADMINISTRATOR
+    room.accept(ADMIN, purge)
+    accept = SubmissionAccept(room.assignment, record_id(rejected))
+    assert room.send(room.staff, accept) == Outcome.WRITTEN_BEFORE_ERASURE
+    assert room.undecided() == []
+
+
+def test_rules_version_1_records_and_fences_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(wire, "RULES_VERSION", 1)
+        genesis = make_genesis()
+    room = Room(Classroom(World(genesis)))
+    room.erase()
+    room.accept(room.ann, room.work)
+    room.close()
+    assert room.deliver(room.sign(room.work)) == Outcome.ASSIGNMENT_CLOSED
+    assert len(room.versions()) == 1
+    assert room.own() == []
