@@ -46,6 +46,7 @@ from lms_desktop.client.submissions.submit import (
     resend_submission,
     resume_upload,
 )
+from lms_desktop.client.transfers import TransferMeter
 from lms_desktop.i18n import _
 from lms_desktop.protocol.gateway import Refusal
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem
@@ -55,6 +56,7 @@ from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, ClientSessionId, En
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES, ArrivalProof, ArrivalReceipt
+from lms_desktop.web.progress import updating
 from lms_desktop.web.storage import DeviceStorage
 from lms_desktop.wire import Count, Record, WireError, decode, encode
 
@@ -107,6 +109,7 @@ class UploadStatus:
         held: It is only a selection of files.
         failed: It is not retried automatically.
         done: Bytes sent out of `total`, while `sending`.
+        progress: The same in words, with the time left.
         error: Why the last attempt failed, or "".
     """
 
@@ -120,6 +123,7 @@ class UploadStatus:
     sending: bool
     done: int
     total: int
+    progress: str
     error: str
 
 
@@ -128,7 +132,7 @@ class _Delivery:
     """This tab's attempts at one upload. `due` is in monotonic seconds."""
 
     task: asyncio.Task[None] | None = None
-    progress: tuple[int, int] | None = None
+    meter: TransferMeter | None = None
     error: str = ""
     delay_s: float = MIN_RETRY_S
     due: float = 0.0
@@ -281,7 +285,7 @@ class UploadQueue:
             delivery.due = time.monotonic() + delivery.delay_s
             delivery.delay_s = min(2 * delivery.delay_s, MAX_RETRY_S)
         finally:
-            delivery.progress = None
+            delivery.meter = None
             self._emit("uploads")
 
     async def _deliver(self, session: Session, upload_id: str, delivery: _Delivery) -> None:
@@ -306,7 +310,8 @@ class UploadQueue:
             )
         if item is None:
             await self._update(upload_id, stage=UploadStage.QUEUED)
-            item = await self._send(session, upload_id, replace(upload, queued_ms=queued_ms), delivery)
+            with updating(lambda: self._emit("uploads")):
+                item = await self._send(session, upload_id, replace(upload, queued_ms=queued_ms), delivery)
         with contextlib.suppress(CannotDecryptError):  # the student's keys have been reset since
             await self._keep_arrival(session, upload, item)
         if item.finished or item.state in (ItemState.DURABLE, ItemState.REJECTED, ItemState.DROPPED):
@@ -326,9 +331,11 @@ class UploadQueue:
     async def _send(
         self, session: Session, upload_id: str, upload: StoredUpload, delivery: _Delivery
     ) -> OutboxItem:
+        meter = delivery.meter = TransferMeter(time.monotonic())
+        self._emit("uploads")
+
         def report(done: int, total: int) -> None:
-            delivery.progress = done, total
-            self._emit("uploads")
+            meter.update(done, total, time.monotonic())
 
         for receipt in await self.arrivals(upload.assignment):
             if Envelope.parse(receipt.envelope).client_session == upload.client_session:
@@ -444,7 +451,8 @@ class UploadQueue:
 
 
 def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> UploadStatus:
-    done, total = delivery.progress or (0, 0)
+    now = time.monotonic()
+    meter = delivery.meter or TransferMeter(now)
     return UploadStatus(
         upload_id,
         upload.assignment,
@@ -453,9 +461,10 @@ def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> Uplo
         upload.names,
         held=upload.stage is UploadStage.HELD,
         failed=upload.stage is UploadStage.FAILED,
-        sending=delivery.progress is not None,
-        done=done,
-        total=total,
+        sending=delivery.meter is not None,
+        done=meter.done,
+        total=meter.total,
+        progress=meter.describe(now),
         error=upload.error or delivery.error,
     )
 

@@ -73,7 +73,10 @@ function markCurrentTab() {
   }
 }
 
-const progressOf = (node) => (fraction) => node.style.setProperty("--progress", `${100 * fraction}%`);
+const progressOf = (node) => ([fraction, text]) => {
+  node.style.setProperty("--progress", `${100 * fraction}%`);
+  node.dataset.progress = text;
+};
 
 const isScreen = (node) => node.parentNode === byId("screen");
 
@@ -214,6 +217,7 @@ async function act(node, values = {}) {
   }
   control.ariaDisabled = null;
   control.style.removeProperty("--progress");
+  delete control.dataset.progress;
 }
 
 document.addEventListener("pointerdown", () => {

@@ -3,7 +3,7 @@
 import asyncio
 from pathlib import Path
 
-from playwright.async_api import Page, expect
+from playwright.async_api import FilePayload, Page, expect
 
 from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
@@ -13,7 +13,7 @@ from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone, wait_until_cached
-from tests.web.test_page import see, tap
+from tests.web.test_page import photo, see, tap
 from tests.web.test_screen_cache import SECRETS, add_essay, plant_secrets
 
 
@@ -105,7 +105,13 @@ def test_stored_screens_appear_before_python_and_work_is_queued_offline(
             await see(page, "It counts from")
             await tap(page, "To do")
             await see(page, "Saved on this device")
+            await page.goto(f"{gateway.url}/#/assignment/{classroom.assignment}")
+            picture = FilePayload(name="image.jpg", mimeType="image/jpeg", buffer=photo("white"))
+            await page.get_by_label("Take a photo").set_input_files(picture)
+            await tap(page, "Submit")
+            await see(page, "It counts from")
             gateway.start()
+            await see(page, "Version 1")
             (version,) = await eventually(
                 lambda: student.query(list_submission_versions, essay, student.person.number)
             )

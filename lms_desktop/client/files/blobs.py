@@ -16,6 +16,7 @@ from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.client.link import Link
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import FetchChunk, FetchManifest, GetChunkProgress, PutChunk, PutManifest
+from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.school.schema import ERASED_HASH
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, FileKey
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES, Manifest, chunk_hash, manifest_hash
@@ -214,10 +215,14 @@ async def _put_chunks(
     chunks = source.chunks()
     in_flight: deque[asyncio.Task[None]] = deque()
 
-    async def put(digest: bytes, data: bytes, done: int) -> None:
-        await link.call(PutChunk(digest, data, source.is_essential), timeout_s=_PUT_TIMEOUT_S)
+    def report(done: int) -> None:
         if on_progress is not None:
             on_progress(done, source.size)
+
+    async def put(digest: bytes, data: bytes, done: int) -> None:
+        request = PutChunk(digest, data, source.is_essential)
+        await _put_chunk(link, request, lambda unsent: report(max(0, done - unsent)))
+        report(done)
 
     try:
         while (item := await asyncio.to_thread(next, chunks, None)) is not None:
@@ -238,6 +243,19 @@ async def _put_chunks(
     return hashes, total
 
 
+async def _put_chunk(link: Link, request: PutChunk, on_unsent: Callable[[int], None]) -> None:
+    """Store a chunk. While it crosses the connection to a gateway, report the bytes that remain."""
+
+    def on_wait(sent: int) -> None:
+        if sent:  # Otherwise it may be waiting for an earlier chunk.
+            on_unsent(len(request.data) - sent)
+
+    if link.node is not None and link.node.remote:
+        await _call_with_progress(link, request, request.digest, on_wait)
+    else:
+        await link.call(request, timeout_s=_PUT_TIMEOUT_S)
+
+
 async def get_manifest(link: Link, digest: bytes) -> Manifest:
     """Fetch a manifest by hash, from a peer if necessary, and verify it.
 
@@ -256,30 +274,29 @@ async def get_manifest(link: Link, digest: bytes) -> Manifest:
 
 
 async def _get_chunk(link: Link, digest: bytes, on_wait: _OnWait = lambda done: None) -> bytes:
-    if link.node is not None and link.node.remote:  # A gateway reports no progress.
-        data = await link.call(FetchChunk(digest), timeout_s=_GET_TIMEOUT_S)
-    else:
-        data = await _fetch_with_progress(link, digest, on_wait)
+    data = await _call_with_progress(link, FetchChunk(digest), digest, on_wait)
     if chunk_hash(data) != digest:
         raise _corrupt_blob_error()
     return data
 
 
-async def _fetch_with_progress(link: Link, digest: bytes, on_wait: _OnWait) -> bytes:
-    fetch = asyncio.ensure_future(link.call(FetchChunk(digest), timeout_s=_CHUNK_TIMEOUT_S))
+async def _call_with_progress(
+    link: Link, request: Request[ResponseT], digest: bytes, on_wait: _OnWait
+) -> ResponseT:
+    transfer = asyncio.ensure_future(link.call(request, timeout_s=_CHUNK_TIMEOUT_S))
     try:
         while True:
-            await asyncio.wait({fetch}, timeout=_PROGRESS_INTERVAL_S)
-            if fetch.done():
-                return fetch.result()
+            await asyncio.wait({transfer}, timeout=_PROGRESS_INTERVAL_S)
+            if transfer.done():
+                return transfer.result()
             try:
                 done = await link.call(GetChunkProgress(digest), timeout_s=_GET_TIMEOUT_S)
             except NodeRequestError:  # The node is busy, or older than this app.
                 done = 0
             on_wait(done)
     finally:
-        fetch.cancel()
-        await asyncio.gather(fetch, return_exceptions=True)
+        transfer.cancel()
+        await asyncio.gather(transfer, return_exceptions=True)
 
 
 class StoredFiles:

@@ -47,7 +47,15 @@ from lms_desktop.protocol.gateway import (
     SignIn,
     split_chunk,
 )
-from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, FetchChunk, NodeStatus, PutChunk, Subscribe
+from lms_desktop.protocol.local import (
+    ALL_CHANGE_FLAGS,
+    Changed,
+    FetchChunk,
+    GetChunkProgress,
+    NodeStatus,
+    PutChunk,
+    Subscribe,
+)
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, Reply, Request, ResponseT, encode_call
 from lms_desktop.school.home_access.devices import GrantRow
 from lms_desktop.trust.devices import DeviceKey, DeviceProof
@@ -227,6 +235,8 @@ class GatewayClient(Link):
 
     async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
         """See `Link.call`. Chunks ignore `timeout_s`, and fail after a silence of `timeouts.piece_s`."""
+        if isinstance(request, GetChunkProgress):  # this connection is the slow one, in either direction
+            return cast(ResponseT, self._transferred.get(request.digest, 0))
         if isinstance(request, PutChunk | FetchChunk):
             return cast(ResponseT, await self._transfer(request))
         timeout_s = self.timeouts.call_s if timeout_s is None else timeout_s

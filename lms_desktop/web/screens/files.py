@@ -4,6 +4,7 @@ A file reaches the browser as a raster image, a recording, a PDF for PDF.js, or 
 files are shown as source code, because they could run scripts in the page's origin.
 """
 
+import time
 from collections.abc import Callable, Sequence
 from enum import IntEnum
 from html import escape
@@ -27,6 +28,7 @@ from lms_desktop.client.submissions.student_assignment import (
     load_released_annotations,
 )
 from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.client.transfers import TransferMeter
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
@@ -51,6 +53,7 @@ from lms_desktop.web.elements import (
     rows,
     screen,
 )
+from lms_desktop.web.progress import updating
 
 MAX_FILE_BYTES: Final = 200_000_000  # a file is held in memory
 MAX_AUTOMATIC_BYTES: Final = 15_000_000  # a larger one is not downloaded until it is chosen
@@ -62,7 +65,8 @@ _ICONS: Final = {FileType.IMAGE: "image", FileType.MEDIA: "video", FileType.CODE
 _AUDIO: Final = ("mp3", "m4a", "aac", "ogg", "oga", "opus", "wav", "flac", "wma")
 
 Marks = Sequence[tuple[int, Annotation]]
-Progress = Callable[[float], object]
+Progress = Callable[[tuple[float, str]], object]
+"""Receives the fraction that has arrived, and the same in words."""
 
 
 class Origin(IntEnum):
@@ -162,22 +166,31 @@ def _entry(stored: StoredFiles, index: int) -> FileEntry:
     return stored.files[index]
 
 
-async def _read(stored: StoredFiles, file: FileEntry, progress: Progress) -> bytes:
+async def _read(session: Session, stored: StoredFiles, file: FileEntry, progress: Progress) -> bytes:
     if file.size > MAX_FILE_BYTES:
         raise InvalidFileError(
             _("This file is too large for the browser."), hint=_("Open it on a school computer.")
         )
     data = bytearray()
-    async for block in stored.stream(file):
-        data += block
-        progress(len(data) / file.size)
+    meter = TransferMeter(time.monotonic())
+
+    def update() -> None:
+        now = time.monotonic()
+        arrived = [download.done for download in session.link.downloads.files if download.name == file.name]
+        meter.update(max([len(data), *arrived]), file.size, now)
+        progress((meter.done / max(file.size, 1), meter.describe(now)))
+
+    with updating(update):
+        async for block in stored.stream(file):
+            data += block
     return bytes(data)
 
 
 async def save(app: App, *, files: str, index: str, progress: Progress) -> Effect:
-    stored, _marks = await FilesAddress.parse(files).open(await app.session())
+    session = await app.session()
+    stored, _marks = await FilesAddress.parse(files).open(session)
     file = _entry(stored, int(index))
-    return Effect(download=(PurePosixPath(file.name).name, await _read(stored, file, progress)))
+    return Effect(download=(PurePosixPath(file.name).name, await _read(session, stored, file, progress)))
 
 
 async def image(app: App, *, url: str, files: str, description: str, width: str) -> Element:
@@ -195,7 +208,8 @@ async def image(app: App, *, url: str, files: str, description: str, width: str)
 
 
 async def preview(app: App, *, files: str, index: str, position: str, progress: Progress) -> Element | None:
-    stored, marks = await FilesAddress.parse(files).open(await app.session())
+    session = await app.session()
+    stored, marks = await FilesAddress.parse(files).open(session)
     file = _entry(stored, int(index))
     kind = file_type(file.name)
     marks = [pair for pair in marks if pair[1].path == (file.name,)]
@@ -206,7 +220,7 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
         kind = FileType.PDF
         data = await stored.read_preview(file)
     else:
-        data = await _read(stored, file, progress)
+        data = await _read(session, stored, file, progress)
     if data is None:
         return banner(unavailable)
     source = {"data": data, "position": int(position), "failure": unavailable}

@@ -238,6 +238,7 @@ def _status(upload: UploadStatus, edit: dict[str, object] | None) -> Element:
         banner(upload.error, "danger"),
         upload.sending
         and h("progress", value=upload.done, max=upload.total or 1, aria_label=_("Submitting")),
+        upload.sending and h("p.muted.transfer", upload.progress),
         h(
             "div.actions",
             not upload.sending and retry_button,
