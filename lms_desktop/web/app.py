@@ -254,6 +254,7 @@ class App:
         else:
             await self._session.refresh_settings()
         if not stored.owner:
+            await self.uploads.save_erasure_stamp(self._session)
             paired = PairedDevice(stored.secret, _owner_of(self._session))
             await self._storage.write({_DEVICE_KEY: encode(paired)})
         return self._session

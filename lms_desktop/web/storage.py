@@ -8,6 +8,8 @@
     OWNER/upload/ID              `uploads.StoredUpload`
     OWNER/file/ID/INDEX          the contents of its files
     OWNER/file/ID/key            the item key that encrypts them, from the first attempt on
+    OWNER/file/ID/stamp          OWNER/stamp from when the student pressed Submit
+    OWNER/stamp                  `Session.erasure_stamp` from the latest pairing, in decimal
     OWNER/arrival/ASSIGNMENT/..  `trust.receipts.ArrivalReceipt`
 
 OWNER names the school and the student, so that unsent work survives pairing again and is never submitted as

@@ -171,6 +171,7 @@ class UploadQueue:
         upload_id = random_bytes(8).hex()
         changes: dict[str, bytes | None] = {f"{owner}upload/{upload_id}": encode(upload)}
         changes |= {f"{owner}file/{upload_id}/{index}": file.data for index, file in enumerate(files)}
+        changes |= await self._stamp(upload_id)
         async with self._add_lock:
             for old_id, old in (await self._load_all()).items():
                 if old.assignment == assignment and old.stage is not UploadStage.DELIVERED:
@@ -180,6 +181,14 @@ class UploadQueue:
         self._emit("uploads")
         self.wake()
         return upload_id
+
+    async def save_erasure_stamp(self, session: Session) -> None:
+        """Call it once for each pairing, since an erasure ends it. Work queued before that is rejected."""
+        await self._storage.write({f"{await self._owner()}stamp": b"%d" % await session.erasure_stamp()})
+
+    async def _stamp(self, upload_id: str) -> dict[str, bytes | None]:
+        owner = await self._owner()
+        return {f"{owner}file/{upload_id}/stamp": await self._storage.read(f"{owner}stamp")}
 
     async def files(self, upload_id: str) -> list[ChosenFile]:
         """Return an upload's files."""
@@ -195,6 +204,7 @@ class UploadQueue:
         """Send an upload now, even one that is held or has failed."""
         upload = await self._require(upload_id)
         if upload.names and upload.stage in (UploadStage.HELD, UploadStage.FAILED):
+            await self._storage.write(await self._stamp(upload_id))
             await self._update(upload_id, stage=UploadStage.QUEUED, queued_ms=_now_ms(), error="")
         self.wake(is_reconnection=True)
 
@@ -356,10 +366,12 @@ class UploadQueue:
                 upload.client_session,
                 upload.queued_ms,
             )
+            stamp = await self._storage.read(f"{await self._owner()}file/{upload_id}/stamp")
             return await resume_upload(
                 session,
                 upload=pending,
                 key=await self._key(upload_id),
+                erasure_stamp=int(stamp or 0),
                 on_progress=lambda sent: report(sent.done, sent.total),
             )
 

@@ -7,12 +7,17 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.cli import verify
+from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, ListOutbox, OutboxItem
-from lms_desktop.school.submissions.submissions import SubmissionRow, list_submission_versions
+from lms_desktop.school.submissions.submissions import (
+    SubmissionRow,
+    list_assignment_submissions,
+    list_submission_versions,
+)
 from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
 from lms_desktop.wire import encode
 from tests.e2e.lab import Classroom, sign_in
@@ -141,3 +146,18 @@ def test_old_unsent_work_does_not_replace_newer_work_that_waits(lab: Classroom) 
             assert "newer version" in (await failure(app)).error
 
     with_phone(lab, scenario)
+
+
+def test_work_queued_before_an_erasure_is_stored_only_if_it_is_submitted_anew(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        student = phone.student.person.number
+        await phone.queue_offline(ESSAY)
+        await erase(classroom.admin, entries=(), reason="Requested", person=student)
+        async with phone.tab(await phone.link()) as app:
+            upload = await failure(app)
+            assert "erased" in upload.error
+            assert await classroom.instructor.query(list_assignment_submissions, classroom.assignment) == []
+            await app.uploads.retry(upload.id)
+            assert await phone.submitted() == [[ESSAY]]
+
+    with_phone(classroom, scenario)

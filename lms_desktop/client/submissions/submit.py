@@ -420,6 +420,7 @@ async def resume_upload(
     *,
     upload: PendingUpload,
     key: UploadKey | None = None,
+    erasure_stamp: int | None = None,
     on_progress: Callable[[SubmissionProgress], None] | None = None,
 ) -> OutboxItem:
     """Resume an interrupted submission.
@@ -427,11 +428,14 @@ async def resume_upload(
     Reusing its client session makes this idempotent: if the node already saved the submission, the existing
     outbox item is returned.
 
+    Args:
+        erasure_stamp: For work that was queued earlier (see `Session.erasure_stamp`).
+
     Raises:
         InvalidFileError: A file is missing or has changed. The upload is discarded.
     """
     try:
-        return await _encrypt_and_queue(session, upload, on_progress, key)
+        return await _encrypt_and_queue(session, upload, on_progress, key, erasure_stamp)
     except InvalidFileError:  # Cannot be resumed, so report it only once.
         await discard_upload(session, upload=upload)
         raise
@@ -592,6 +596,7 @@ async def _encrypt_and_queue(
     upload: PendingUpload,
     on_progress: Callable[[SubmissionProgress], None] | None,
     key: UploadKey | None = None,
+    erasure_stamp: int | None = None,
 ) -> OutboxItem:
     assignment = upload.assignment
     keys = session.keys
@@ -603,6 +608,8 @@ async def _encrypt_and_queue(
     files = tuple(entry.file for entry in upload.files)
     nonce = await find_claim_nonce(session, files) or generate_file_nonce()
     staff = await decryptor.staff_recipient(row.course, session.person.number)
+    if erasure_stamp is not None:
+        staff = dataclasses.replace(staff, erasure_stamp=erasure_stamp)
     node = await session.link.hello()
     replaces = await _find_replaced(session, assignment, is_remote=node.remote)
     if node.machine is None:
