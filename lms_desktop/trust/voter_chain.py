@@ -59,6 +59,8 @@ def verify_voters(genesis: Genesis, epoch_id: bytes, chain: VoterChain, pin: byt
     """Return the voters after the last change, or None if the chain does not prove them.
 
     A change without enough signatures is skipped, since its predecessors may have signed a later one.
+    After voters were demoted, the set before may sign too, because one of the rest can lose its disk before
+    it signs. That trusts nobody new: the sender could have omitted the demotion.
 
     Args:
         genesis: It must match the cluster ID that this machine was given.
@@ -66,14 +68,18 @@ def verify_voters(genesis: Genesis, epoch_id: bytes, chain: VoterChain, pin: byt
         chain: Untrusted.
         pin: The `voter_pin` in the provisioning file.
     """
-    trusted = VoterChange(1, ((FIRST_MACHINE, genesis.machine.signing_public),))
-    passed_pin = voter_pin(trusted.voters) == pin
+    first = VoterChange(1, ((FIRST_MACHINE, genesis.machine.signing_public),))
+    trusted = [first]  # The current voters come last, after the larger sets that they shrank from.
+    passed_pin = voter_pin(first.voters) == pin
     for change in chain:
+        message = change.message(genesis.cluster_id, epoch_id)
         if not passed_pin and voter_pin(change.voters) == pin:
-            trusted = change
+            trusted = [change]
             passed_pin = True
-        elif change.index > trusted.index and is_signed_by_majority(
-            trusted.voters, change.message(genesis.cluster_id, epoch_id), change.signatures
+        elif change.index > trusted[-1].index and any(
+            is_signed_by_majority(earlier.voters, message, change.signatures) for earlier in trusted
         ):
-            trusted = change
-    return trusted.voters if passed_pin and chain and chain[-1].voters == trusted.voters else None
+            trusted = [earlier for earlier in trusted if set(earlier.voters) > set(change.voters)]
+            trusted.append(change)
+    voters = trusted[-1].voters
+    return voters if passed_pin and chain and chain[-1].voters == voters else None

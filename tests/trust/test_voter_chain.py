@@ -42,6 +42,12 @@ def test_change_without_signatures_can_be_skipped() -> None:
     assert verify(THREE, change(6, (2, 3), by=()), change(7, (2, 3, 5), by=(2, 3))) == keys(2, 3, 5)
 
 
+def test_voters_that_lost_their_majority_before_signing_can_be_skipped() -> None:
+    two = change(6, (3, 4), by=(2, 3, 4))
+    without_4 = change(7, (2, 3, 4), by=(2, 3)), change(8, (2, 3, 5), by=(2, 3))  # Its disk was wiped.
+    assert verify(THREE, two, *without_4) == keys(2, 3, 5)
+
+
 def test_first_machine_cannot_bypass_the_pinned_voters() -> None:
     assert verify(change(1, (2,), by=()), pin=(2, 3, 4)) is None
     assert verify(change(6, (9,), by=(2,)), pin=(2, 3, 4)) is None
