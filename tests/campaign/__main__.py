@@ -16,7 +16,7 @@ from pathlib import Path
 from tests.campaign.lab import ViolationError
 from tests.campaign.run import Campaign
 from tests.campaign.soak import SoakTest
-from tests.support.network import can_use_namespaces
+from tests.support.network import REQUIREMENTS, can_use_namespaces
 
 
 def main() -> int:
@@ -34,7 +34,7 @@ def main() -> int:
     options = parser.parse_args()
     namespaces = not options.loopback and can_use_namespaces()
     if options.namespaces and not namespaces:
-        parser.error("network namespaces are unavailable: they need root, ip, iptables and tc")
+        parser.error(f"--namespaces {REQUIREMENTS}")
     folder = Path(tempfile.mkdtemp(prefix="lms-campaign-"))
 
     def log(message: str) -> None:

@@ -10,10 +10,15 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.node.transport import cluster_file
 from tests.campaign.machines import Machine
 from tests.campaign.schedule import CLOCK_SKEW_MS, CLUSTER_WIDE, LEADER, Fault, FaultKind
-from tests.support.network import Network, Shape, pairs
+from tests.support.network import DOWN, Network, Shape, pairs
 
 POLL_INTERVAL_S = 0.5
 DAMAGED_BYTES = 8192
+RATES_MBIT_PER_S = (0.256, 2, 20)
+QUEUES_MS = (50, 1000)
+LOSSES = (0.01, 0.05)
+FADING_SHAPES = (Shape(20), Shape(2, loss=0.01), Shape(0.256, loss=0.01), DOWN, Shape(2))
+"""A laptop is carried out of range and back."""
 
 
 class FaultInjector:
@@ -51,6 +56,8 @@ class FaultInjector:
             FaultKind.PARTIAL: self._cut_one_link,
             FaultKind.SPLIT: self._split,
             FaultKind.SLOW: self._slow,
+            FaultKind.LOSSY: self._lose_packets,
+            FaultKind.FADING: self._fade,
             FaultKind.FULL_DISK: self._fill_disk,
             FaultKind.CLOCK: self._skew_clock,
             FaultKind.CORRUPTION: self._lose_disk,
@@ -176,8 +183,24 @@ class FaultInjector:
             pass
 
     async def _slow(self, machine: Machine, fault: Fault) -> None:
-        async with self._cut(fault, ()):
-            await asyncio.to_thread(self._network.shape, machine.cable, Shape(0.4))
+        shape = Shape(self._random.choice(RATES_MBIT_PER_S), queue_ms=self._random.choice(QUEUES_MS))
+        await self._shape(machine, fault, [shape])
+
+    async def _lose_packets(self, machine: Machine, fault: Fault) -> None:
+        shape = Shape(self._random.choice(RATES_MBIT_PER_S), loss=self._random.choice(LOSSES))
+        await self._shape(machine, fault, [shape])
+
+    async def _fade(self, machine: Machine, fault: Fault) -> None:
+        await self._shape(machine, fault, FADING_SHAPES)
+
+    async def _shape(self, machine: Machine, fault: Fault, shapes: Sequence[Shape]) -> None:
+        """Give the machine's link each shape in turn, for equal parts of the fault's duration."""
+        try:
+            for shape in shapes:
+                await asyncio.to_thread(self._network.shape, machine.cable, shape)
+                await asyncio.sleep(fault.hold_s / len(shapes))
+        finally:
+            await asyncio.to_thread(self._network.heal)
 
     # --- disks and clocks ---
 

@@ -26,8 +26,8 @@ from tests.campaign.guests import RebootingGuest
 from tests.campaign.history import History, Key, Write
 from tests.campaign.lab import FILES_PORT, PORT, Lab, ViolationError
 from tests.campaign.machines import Machine
-from tests.campaign.schedule import Fault, FaultKind, group_overlapping, plan_faults
-from tests.campaign.workload import RecordedSubmission, Workload
+from tests.campaign.schedule import SHAPED_LINKS, Fault, FaultKind, group_overlapping, plan_faults
+from tests.campaign.workload import LARGE_FILE_BYTES, SMALL_FILE_BYTES, RecordedSubmission, Workload
 from tests.e2e.lab import has_blob, read_single_file
 from tests.support.network import NamespaceNetwork, Network
 
@@ -176,6 +176,7 @@ class Campaign:
         self, lab: Lab, load: Workload, injector: FaultInjector, faults: Sequence[Fault]
     ) -> None:
         for group in group_overlapping(faults):
+            load.file_bytes = LARGE_FILE_BYTES if group[0].kind in SHAPED_LINKS else SMALL_FILE_BYTES
             try:
                 async with asyncio.TaskGroup() as tasks:
                     for fault in group:

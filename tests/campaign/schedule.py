@@ -29,6 +29,8 @@ class FaultKind(StrEnum):
     PARTIAL = "one link cut"
     SPLIT = "minority partition"
     SLOW = "slow link"
+    LOSSY = "lossy link"
+    FADING = "fading link"
     FULL_DISK = "full disk"
     CLOCK = "clock ahead"
     CORRUPTION = "corrupt ledger"
@@ -52,6 +54,8 @@ WEIGHTS = {
     FaultKind.PARTIAL: 3,
     FaultKind.SPLIT: 2,
     FaultKind.SLOW: 2,
+    FaultKind.LOSSY: 2,
+    FaultKind.FADING: 2,
     FaultKind.FULL_DISK: 3,
     FaultKind.CLOCK: 1,
     FaultKind.CORRUPTION: 2,
@@ -59,14 +63,16 @@ WEIGHTS = {
     FaultKind.WIPE: 1,
     FaultKind.TWO_LOST: 1,
 }
-NETWORK_FAULTS = frozenset(
+SHAPED_LINKS = frozenset({FaultKind.SLOW, FaultKind.LOSSY, FaultKind.FADING})
+"""These last `SHAPED_HOLD_FACTOR` times as long as the others, so that transfers outlive their timeouts."""
+SHAPED_HOLD_FACTOR = 8
+NETWORK_FAULTS = SHAPED_LINKS | frozenset(
     {
         FaultKind.ISOLATE,
         FaultKind.ONE_WAY_IN,
         FaultKind.ONE_WAY_OUT,
         FaultKind.PARTIAL,
         FaultKind.SPLIT,
-        FaultKind.SLOW,
         FaultKind.POWER_CUT_ISOLATED,
     }
 )
@@ -137,6 +143,7 @@ def plan_faults(
             and not previous.converge
             and not previous.overlaps
         )
+        hold_factor = SHAPED_HOLD_FACTOR if kind in SHAPED_LINKS else 1
         faults.append(
             Fault(
                 number,
@@ -144,7 +151,7 @@ def plan_faults(
                 LEADER if targets_leader else machine,
                 other,
                 round(pace * random.uniform(0.2, 1.0), 2),
-                round(pace * random.uniform(0.4, 2.5), 2),
+                round(pace * hold_factor * random.uniform(0.4, 2.5), 2),
                 overlaps,
                 number % CONVERGE_EVERY == 0 or number == count,
             )

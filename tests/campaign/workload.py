@@ -39,6 +39,9 @@ BACKOFF_AFTER = 10
 """Students slow down after this many submissions: a wiped machine has to fetch them all, and a long campaign
 would fill the disks.
 """
+SMALL_FILE_BYTES = 300_000
+LARGE_FILE_BYTES = 2_500_000
+"""Several chunks, and ten seconds at 2 Mbit/s."""
 ZONE = "Europe/Oslo"
 
 
@@ -63,6 +66,7 @@ class Workload:
     history: History
     folder: Path
     seed: int
+    file_bytes: int = SMALL_FILE_BYTES
     running: asyncio.Event = field(default_factory=asyncio.Event)
     submissions: list[RecordedSubmission] = field(default_factory=list)
     _reads: Random = field(default_factory=Random)
@@ -201,7 +205,8 @@ class Workload:
         while True:
             await self.running.wait()
             count += 1
-            path = pdfs.unique(self.folder, f"work-{number}-{count}.pdf", random.randrange(1 << 40))
+            name = f"work-{number}-{count}.pdf"
+            path = pdfs.unique(self.folder, name, random.randrange(1 << 40), self.file_bytes)
             with self._working(), contextlib.suppress(ClientError, TimeoutError):
                 async with asyncio.timeout(SUBMIT_TIMEOUT_S):
                     await self._submit_once(student, machine, assignment, path)

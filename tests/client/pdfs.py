@@ -36,11 +36,11 @@ def sample(folder: Path, name: str = "work.pdf") -> Path:
     return path
 
 
-def unique(folder: Path, name: str, seed: int) -> Path:
-    """Write a blank page with a random attachment, so that it shares only its header with other PDFs."""
+def unique(folder: Path, name: str, seed: int, size: int = 300_000) -> Path:
+    """Write a blank page with `size` random bytes attached, so that it shares only its header with others."""
     writer = PdfWriter()
     writer.add_blank_page(595, 842)
-    writer.add_attachment("data.bin", random.Random(seed).randbytes(300_000))
+    writer.add_attachment("data.bin", random.Random(seed).randbytes(size))
     return _write(writer, folder / name)
 
 
