@@ -86,6 +86,7 @@ FULL_TIER_PACKAGES = {
     # Network and disk faults
     "iproute2": "/sbin/tc",
     "iptables": "/usr/sbin/iptables",
+    "util-linux": "/usr/bin/nsenter",
     "e2fsprogs": "/sbin/mkfs.ext4",
     # Model checking
     "spin": "/usr/bin/spin",

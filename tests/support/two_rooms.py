@@ -101,7 +101,7 @@ class TwoRoomSchool(DemoSchool):
                 DEFAULT_FILES_PORT,
                 (*network.command_prefix(index), *node),
                 host=network.host(index),
-                timeouts=timeouts,
+                timeouts=UNATTENDED if name in NODE_NAMES else timeouts,
                 index=index,
                 network=network,
             )
@@ -210,7 +210,7 @@ async def two_room_school(
     Args:
         office: The names of the computers in the office.
         classroom: The names of those behind `network.uplink`.
-        timeouts: Those of the clients.
+        timeouts: Those of the clients on all computers but the storage nodes.
         snapshot_interval: Entries between snapshots, if not the default.
     """
     with (
