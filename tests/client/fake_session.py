@@ -8,7 +8,8 @@ from msgspec.structs import replace
 from lms_desktop.client.encryption import GradeContent, OverrideContent
 from lms_desktop.school.courses.overrides import Override, OverrideRow, list_overrides
 from lms_desktop.school.people.people import Role
-from lms_desktop.wire import decode, encode
+from lms_desktop.school.rules import active_rules_version
+from lms_desktop.wire import decode, encode, required_version
 from tests.school.world import PERMIT_SECRET, World, make_override
 
 
@@ -30,7 +31,7 @@ class FakeSession:
     """
 
     def __init__(self, world: World, person: int, role: Role = Role.INSTRUCTOR) -> None:
-        self.person = SimpleNamespace(number=person, role=role)
+        self.person = SimpleNamespace(number=person, role=role, key=1)
         self.queries: list[str] = []
         self.decrypted_count = 0
         self.decryptor = SimpleNamespace(
@@ -42,6 +43,9 @@ class FakeSession:
     async def query(self, query: Any, *arguments: Any) -> list[Any]:
         self.queries.append(query.__name__)
         return list(query(self._world.db, *arguments))
+
+    def supports(self, value: object) -> bool:
+        return required_version(value) <= active_rules_version(self._world.db)
 
     async def _decrypt(self, rows: list[Any], _kind: type) -> list[GradeContent]:
         self.decrypted_count += len(rows)

@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Callable
 from lms_desktop.errors import translatable
 from lms_desktop.node.blobs.chunk_exchange import ChunkExchange, ClusterView
 from lms_desktop.node.blobs.store import BlobError, BlobStore, InvalidBlobError
-from lms_desktop.node.blobs.upload_queue import SMALL_BLOB_BYTES, Turn, UploadQueue
+from lms_desktop.node.blobs.upload_scheduler import SMALL_BLOB_BYTES, Turn, UploadScheduler
 from lms_desktop.node.errors import DiskFullError, PeerError
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.peer_selector import INVALID_DATA_BACKOFF_S, PeerSelector, PeerSupplier
@@ -98,7 +98,7 @@ class Swarm:
         self.timeouts = peers.timeouts
         self.selector = PeerSelector(peers, self.timeouts.blob_peer_backoff_s, rng)
         self.chunks = ChunkExchange(store, peers, self.selector, cluster)
-        self._uploads = UploadQueue()
+        self._uploads = UploadScheduler()
         self._transfers: dict[bytes, Transfer] = {}
         self._prefetching = asyncio.Lock()
         self._awaited_chunks = 0

@@ -1,6 +1,6 @@
 """Lets one storage node start on a blob before the others, which then copy from it.
 
-Authors choose the same node, so that its queue orders all their uploads (`blobs.upload_queue`).
+Authors choose the same node, so that its queue orders all their uploads (`blobs.upload_scheduler`).
 """
 
 import asyncio
@@ -8,7 +8,7 @@ import contextlib
 import time
 from typing import Final
 
-from lms_desktop.node.blobs.upload_queue import MAX_WAIT_S
+from lms_desktop.node.blobs.upload_scheduler import MAX_WAIT_S
 from lms_desktop.node.machine.timeouts import Timeouts
 
 MAX_STANDSTILL_S: Final = MAX_WAIT_S + 5.0

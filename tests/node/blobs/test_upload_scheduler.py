@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from lms_desktop.node.blobs.upload_queue import INTERVAL_S, MAX_WAIT_S, UploadQueue
+from lms_desktop.node.blobs.upload_scheduler import INTERVAL_S, MAX_WAIT_S, UploadScheduler
 
 STEP_S = 0.05
 MEGABIT = 125_000
@@ -19,7 +19,7 @@ class SharedLink:
 
 def simulate(links: Sequence[SharedLink], limit_s: float = 60.0) -> tuple[list[float], list[float]]:
     """Upload one file behind each link at time 0. Return when each started and finished, or `limit_s`."""
-    queue = UploadQueue()
+    queue = UploadScheduler()
     turns = [queue.join(0.0) for _ in links]
     remaining = dict.fromkeys(range(len(links)), float(SIZE))
     started = [limit_s] * len(links)

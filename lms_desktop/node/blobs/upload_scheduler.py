@@ -27,7 +27,7 @@ class Turn:
     is_admitted: bool = False
 
 
-class UploadQueue:
+class UploadScheduler:
     """Admits uploads. It does no I/O, and times are monotonic seconds."""
 
     def __init__(self) -> None:
