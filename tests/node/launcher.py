@@ -1,4 +1,7 @@
-"""Run a real node process with settings that only tests need. `node_command` builds its command line."""
+"""Run a real node process with settings that only tests need. `node_command` builds its command line.
+
+Benchmarks also run this module with release 0.1.0, so it imports by name only what that release has.
+"""
 
 import mmap
 import os
@@ -14,8 +17,8 @@ import msgspec
 
 from lms_desktop.cli.node import parse_options
 from lms_desktop.node import node, service
-from lms_desktop.node.machine import identity
-from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, TIME_SYNC_GRACE_MS, Clock
+from lms_desktop.node.machine import identity, runtime
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.transport import local_server, peer_transport
 from lms_desktop.node.transport.sockets import RouterSocket
@@ -105,7 +108,7 @@ def main(settings: Settings, arguments: list[str]) -> int:
     options = parse_options(arguments)
     if settings.ahead_ms:
         clock = Clock(
-            lambda: SYSTEM_CLOCK.monotonic_ms() + TIME_SYNC_GRACE_MS,
+            lambda: SYSTEM_CLOCK.monotonic_ms() + runtime.TIME_SYNC_GRACE_MS,
             lambda: SYSTEM_CLOCK.utc_ms() + settings.ahead_ms,
         )
         options = replace(options, clock=clock)
