@@ -29,7 +29,8 @@ CLASSROOM = "PQRSTU"
 MB = 1_000_000
 LIMIT_S = 75.0
 QUICK_LIMIT_S = 18.0
-IDLE_S = 3.0
+IDLE_S = 20.0
+"""Long enough to include the keepalive probes of every connection."""
 AUTOSAVE_BYTES = 2_000
 AUTOSAVE_INTERVAL_S = 0.25
 AUTOSAVE_WAIT_S = 10.0

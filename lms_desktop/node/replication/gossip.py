@@ -1,9 +1,12 @@
-"""Status gossip, sent once a second, and detection of divergent state.
+"""Status gossip, and detection of divergent state.
 
 A `MachineStatus` carries the applied index, state hashes, address and rejected connections. Voters and
 storage nodes send it to all voters. Other machines send it to the non-leader voters, and to the leader only
 if their logs have forked. Non-leader voters send to everyone. The leader sends to a quarter of the other
 machines each second, so its load barely grows with the cluster.
+
+Voters and storage nodes hear from each other every second. To or from any other machine, which may be behind
+a slow link, a status goes every three seconds, or sooner if more has changed than the time and log position.
 
 Each node compares its head hash and outcome digest with those of peers that are not ahead of it, and notifies
 a peer whose head differs. Divergent machines are shown to administrators. `consensus.health` decides what to
@@ -13,6 +16,7 @@ do when voters diverge.
 import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -26,6 +30,7 @@ from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, Address
 from lms_desktop.protocol.alarms import STORAGE_ALARMS, Capability
 from lms_desktop.protocol.peers import (
     MAX_REPORTED_ATTEMPTS,
+    Header,
     ListPeerObservations,
     MachineStatus,
     PeerObservation,
@@ -36,6 +41,8 @@ from lms_desktop.protocol.peers import (
 GOSSIP_INTERVAL_S = 1.0
 LEADER_ROTATION_TICKS = 4
 """The leader contacts each non-voter once in this many ticks, often enough to appear online."""
+REPEAT_TICKS = 3
+"""The ticks between routine reports to or from a workstation. One may be 2 s late, and it stays online."""
 OBSERVATIONS_TIMEOUT_S = 2.0
 
 
@@ -74,6 +81,26 @@ class LocalStatus:
     survivor: RollbackSurvivor | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class _Summary:
+    """The things whose change a peer must hear of on the next tick.
+
+    Attributes:
+        status: Without the time and the log position.
+        recipient: The peer's header, which changes when it restarts.
+    """
+
+    status: MachineStatus
+    has_all_files: bool
+    leader: int | None
+    recipient: Header | None
+
+
+class _SentReport(NamedTuple):
+    tick: int
+    summary: _Summary
+
+
 class Gossip:
     """Exchanges status with peers and tracks which of them disagree with this node's state."""
 
@@ -85,7 +112,8 @@ class Gossip:
         self._clock = host.clock
         self._describe = describe
         self._on_address_change = Listeners()
-        self._rotation = 0
+        self._ticks = 0
+        self._sent: dict[int, _SentReport] = {}
         self._reports: dict[int, PeerReport] = {}
         self._claims: dict[int, StateClaim] = {}
         self._divergent: dict[int, StateClaim] = {}
@@ -138,7 +166,7 @@ class Gossip:
 
     def forget(self, machine: int) -> None:
         """Drop everything that a former guest reported."""
-        for reported in (self._reports, self._claims, self._divergent):
+        for reported in (self._reports, self._claims, self._divergent, self._sent):
             reported.pop(machine, None)
         self._forked.discard(machine)
 
@@ -180,12 +208,18 @@ class Gossip:
     def tick(self) -> None:
         """Compare state with peers and send this node's status. Call once a second."""
         self._compare()
+        self._ticks += 1
         status = self.local_status()
+        core_peers = {*self._host.voters, *self._ledger.storage_nodes()}
         for machine in self._recipients():
-            if machine != self._self_id:
-                # Only forks detected locally.
-                is_forked = machine in self._forked and self.has_recent_report(machine)
-                self._transport.send(machine, replace(status, forked=True) if is_forked else status)
+            if machine == self._self_id:
+                continue
+            if machine in self._forked and self.has_recent_report(machine):  # Only forks detected locally.
+                self._transport.send(machine, replace(status, forked=True))
+            elif machine in core_peers and self._self_id in core_peers:
+                self._transport.send(machine, status)
+            else:
+                self._send_if_due(machine, status)
 
     def local_status(self) -> MachineStatus:
         """Return what this node tells its peers."""
@@ -207,8 +241,23 @@ class Gossip:
             storage_alarms=tuple(alarm for alarm in STORAGE_ALARMS if alarm in self._host.alarms),
         )
 
+    def _send_if_due(self, machine: int, status: MachineStatus) -> None:
+        """Send the status unless the machine got one with the same summary within `REPEAT_TICKS`."""
+        summary = _Summary(
+            replace(
+                status, applied=0, head=b"", digest=b"", blobs_complete_index=0, utc_ms=0, announcement=None
+            ),
+            status.blobs_complete_index >= status.applied,
+            self._host.leader,
+            self._transport.last_header(machine),
+        )
+        last = self._sent.get(machine)
+        is_due = last is None or last.summary != summary or self._ticks - last.tick >= REPEAT_TICKS
+        if is_due and self._transport.send(machine, status):
+            self._sent[machine] = _SentReport(self._ticks, summary)
+
     def _recipients(self) -> Iterable[int]:
-        """Return the machines to send this tick's status to."""
+        """Return the machines that may get this tick's status."""
         host = self._host
         peers = self._transport.peers
         voters = host.voters
@@ -221,10 +270,9 @@ class Gossip:
                 return peers
             core_peers = {*voters, *storage_nodes}
             rest = [machine for machine in sorted(peers) if machine not in core_peers]
-            self._rotation = (self._rotation + 1) % LEADER_ROTATION_TICKS
             return [
                 *(machine for machine in core_peers if machine in peers),
-                *rest[self._rotation :: LEADER_ROTATION_TICKS],
+                *rest[self._ticks % LEADER_ROTATION_TICKS :: LEADER_ROTATION_TICKS],
             ]
         if self._self_id in storage_nodes:
             return voters

@@ -26,7 +26,7 @@ class ConnectionLimits(NamedTuple):
     Attributes:
         incoming: The maximum number of queued incoming messages (ZeroMQ's high-water mark).
         outgoing: The same for outgoing messages.
-        dead_after_ms: How long TCP retransmits without an acknowledgement before it closes the connection.
+        dead_after_ms: How long TCP waits for an acknowledgement before it closes the connection, idle or not.
     """
 
     incoming: int
@@ -126,17 +126,20 @@ def _set_common_options(socket: zmq.Socket[bytes], limits: ConnectionLimits) -> 
     """Set size limits, queue limits and timeouts.
 
     Dead peers are detected with TCP keepalive, because ZeroMQ heartbeats can abort the process on an
-    assertion in libzmq 4.3.5.
+    assertion in libzmq 4.3.5. Both ends of every idle connection send probes, which adds up on a slow link,
+    so they start only in the last third of `dead_after_ms`.
     """
+    dead_after_s = limits.dead_after_ms // 1000
+    probes = dead_after_s // 3
     socket.setsockopt(zmq.LINGER, 0)
     socket.setsockopt(zmq.MAXMSGSIZE, MAX_ENCRYPTED_BYTES)
     socket.setsockopt(zmq.SNDHWM, limits.outgoing)
     socket.setsockopt(zmq.RCVHWM, limits.incoming)
     socket.setsockopt(zmq.HANDSHAKE_IVL, 15_000)  # Several round trips, perhaps over a congested link.
     socket.setsockopt(zmq.TCP_KEEPALIVE, 1)
-    socket.setsockopt(zmq.TCP_KEEPALIVE_IDLE, 2)
-    socket.setsockopt(zmq.TCP_KEEPALIVE_INTVL, 2)
-    socket.setsockopt(zmq.TCP_KEEPALIVE_CNT, 2)
+    socket.setsockopt(zmq.TCP_KEEPALIVE_IDLE, dead_after_s - probes)
+    socket.setsockopt(zmq.TCP_KEEPALIVE_INTVL, 1)
+    socket.setsockopt(zmq.TCP_KEEPALIVE_CNT, probes)
     socket.setsockopt(zmq.TCP_MAXRT, limits.dead_after_ms)
 
 

@@ -2,11 +2,15 @@
 
 import asyncio
 from pathlib import Path
+from unittest import mock
 
+import pytest
 from msgspec.structs import replace
 
-from lms_desktop.node.replication.gossip import PeerReport
+from lms_desktop.node.replication.gossip import Gossip, LocalStatus, PeerReport
 from lms_desktop.protocol.alarms import Alarm
+from tests.node.in_process import VOTERS
+from tests.node.learner_cluster import learner_cluster
 from tests.node.raft_hosts import host_cluster, wait_for_leader
 from tests.node.replication.fake_gossip import make_gossipers
 from tests.support.polling import eventually
@@ -105,5 +109,41 @@ def test_only_node_that_differs_from_majority_halts(tmp_path: Path) -> None:
             assert all(list(gossip.suspects) == [3] for gossip in gossipers), (
                 "the divergent node reports only itself"
             )
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize("from_workstation", [True, False])
+def test_routine_reports_of_and_to_a_workstation_are_rare_but_news_is_not_delayed(
+    tmp_path: Path, from_workstation: bool
+) -> None:
+    async def main() -> None:
+        async with learner_cluster(tmp_path, 1) as cluster:
+            leader = (await cluster.leader()).host.machine
+            follower, other_follower = (voter for voter in VOTERS if voter != leader)
+            (workstation,) = cluster.learners
+            host = cluster.nodes[workstation if from_workstation else follower].host
+            recipient = follower if from_workstation else workstation
+            await eventually(lambda: host.transport.is_online(recipient))
+            describe = mock.Mock(return_value=LocalStatus("", 0, 0))
+            gossip = Gossip(host, describe)
+
+            def reports(ticks: int, machine: int = recipient, *, is_connected: bool = True) -> int:
+                """Count the reports in this many ticks. Nothing else runs meanwhile."""
+                with mock.patch.object(host.transport, "send", return_value=is_connected) as send:
+                    for _ in range(ticks):
+                        gossip.tick()
+                return [call.args[0] for call in send.call_args_list].count(machine)
+
+            assert reports(2, is_connected=False) == 2
+            assert [reports(1) for _ in range(7)] == [1, 0, 0, 1, 0, 0, 1]
+            for news in (LocalStatus("", 0, 1), LocalStatus("", 0, 0), LocalStatus("", 1 << 30, 0)):
+                describe.return_value = news
+                assert [reports(1), reports(1)] == [1, 0]
+
+            restarted = replace(cluster.nodes[recipient].host.transport.header, nonce=bytes(16))
+            with mock.patch.object(host.transport, "last_header", return_value=restarted):
+                assert [reports(1), reports(1)] == [1, 0]
+            assert reports(6, other_follower) == (2 if from_workstation else 6)
 
     asyncio.run(main())
