@@ -31,11 +31,11 @@ from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.local import ValidateCommand
+from lms_desktop.protocol.local import OutboxItem, ValidateCommand
 from lms_desktop.school import limits
 from lms_desktop.school.courses import drafts as school_drafts
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementPublish
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.assignments import Assignment, AssignmentEdit, AssignmentPublish
 from lms_desktop.school.courses.drafts import (
     DraftContent,
     DraftDelete,
@@ -45,7 +45,7 @@ from lms_desktop.school.courses.drafts import (
     draft_reference,
     schedule_commitment,
 )
-from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish, Preview
+from lms_desktop.school.courses.materials import FileSet, Material, MaterialEdit, MaterialPublish, Preview
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.courses.sections import Section, SectionPublish
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
@@ -328,6 +328,15 @@ async def _reencrypt_files(
 async def delete_draft(session: Session, *, draft: Draft[Content]) -> WriteResult:
     """Delete a draft, cancelling its publication if it is scheduled."""
     return await session.send(DraftDelete(draft.number), label=_("Draft deleted"))
+
+
+def can_cancel_upload(item: OutboxItem) -> bool:
+    """Return whether `Session.cancel` can still withdraw a draft, material or assignment with its files.
+
+    Other uploads, such as images and returned files, are part of a later change that needs them.
+    """
+    commands = (DraftSave, MaterialPublish, MaterialEdit, AssignmentPublish, AssignmentEdit)
+    return not item.state.is_settled and item.kind in (command.KIND for command in commands)
 
 
 async def publish_overdue(session: Session, *, course: int) -> None:

@@ -192,7 +192,7 @@ class Shell(QWidget):
         self.status_banner = StatusMessage()
         review = button(_("Review"), "header.lost_changes", kind="link", on_click=self.show_lost_changes)
         self.lost_changes = StatusMessage(action=review)
-        self.transfers = TransferBanner(self.session)
+        self.transfers = TransferBanner(self.session, self.messages)
         self.transfers.changed.connect(self._update_conditions)
         self.conditions = wrap_layout(
             hbox(self._projector, self.status_banner, self.lost_changes, self.transfers, gap=2)

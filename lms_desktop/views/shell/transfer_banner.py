@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import time
 from dataclasses import dataclass
+from functools import partial
 
 from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QProgressBar
 
+from lms_desktop.client.courses.drafts import can_cancel_upload
 from lms_desktop.client.link import Event
 from lms_desktop.client.session import Session
 from lms_desktop.client.transfers import FileDownload, TransferMeter
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import ItemChanged, ItemState
+from lms_desktop.protocol.local import ItemChanged, ItemState, OutboxItem
 from lms_desktop.school.submissions.submissions import Submission
 from lms_desktop.views.widgets.common import button, named
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.status_bar import StatusMessage
 
 REFRESH_INTERVAL_MS = 250
@@ -22,9 +26,9 @@ SHOW_AFTER_S = 1.0
 BAR_STEPS = 1000
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _WatchedTransfer:
-    name: str
+    source: FileDownload | OutboxItem
     meter: TransferMeter
     started_at: float
 
@@ -40,7 +44,7 @@ class TransferBanner(StatusMessage):
     _download_started = Signal()
     _event_received = Signal(object)
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: Session, messages: Notifier) -> None:
         super().__init__()
         self.progress = named(QProgressBar(maximum=BAR_STEPS), "transfer.progress", _("Progress"))
         self.progress.setTextVisible(False)
@@ -48,7 +52,10 @@ class TransferBanner(StatusMessage):
         self.cancel_button = button(_("Cancel"), "transfer.cancel", kind="link", on_click=self._cancel)
         self.layout().addWidget(self.progress)
         self.layout().addWidget(self.cancel_button)
+        self._session = session
+        self._messages = messages
         self._person = session.person.number
+        self._shown: _WatchedTransfer | None = None
         self._active = session.link.downloads
         self._downloads: dict[FileDownload, _WatchedTransfer] = {}
         self._uploads: dict[tuple[int, bytes, int], _WatchedTransfer] = {}
@@ -78,7 +85,8 @@ class TransferBanner(StatusMessage):
             self._uploads.pop(item.key, None)
             return
         now = time.monotonic()
-        upload = self._uploads.setdefault(item.key, _WatchedTransfer(item.label, TransferMeter(now), now))
+        upload = self._uploads.setdefault(item.key, _WatchedTransfer(item, TransferMeter(now), now))
+        upload.source = item
         upload.meter.update(best.done, best.total, now)
         self._start()
 
@@ -89,7 +97,7 @@ class TransferBanner(StatusMessage):
     def _refresh(self) -> None:
         now = time.monotonic()
         self._downloads = {
-            file: self._downloads.get(file) or _WatchedTransfer(file.name, TransferMeter(now), now)
+            file: self._downloads.get(file) or _WatchedTransfer(file, TransferMeter(now), now)
             for file in tuple(self._active.files)
         }
         for file, download in self._downloads.items():
@@ -97,27 +105,40 @@ class TransferBanner(StatusMessage):
         transfers = [*self._downloads.values(), *self._uploads.values()]
         if not transfers:
             self._timer.stop()
-        shown = next((each for each in transfers if now - each.started_at >= SHOW_AFTER_S), None)
-        if shown is not None:
-            self._show(shown, now)
+        self._shown = next((each for each in transfers if now - each.started_at >= SHOW_AFTER_S), None)
+        if self._shown is not None:
+            self._show(self._shown, now)
         elif self.text():
             self.set_message("")
         self.changed.emit()
 
     def _show(self, transfer: _WatchedTransfer, now: float) -> None:
         meter = transfer.meter
-        is_download = transfer in self._downloads.values()
-        if is_download:
+        source = transfer.source
+        name = source.name if isinstance(source, FileDownload) else source.label
+        if isinstance(source, FileDownload):
             text = _("Downloading “{name}”: {progress}")
         elif meter.is_silent(now):
             text = _("Your files are safe on this computer. {name}: {progress}")
         else:
             text = _("Uploading. Keep this computer on. {name}: {progress}")
         tone = "warning" if meter.is_silent(now) else "accent"
-        self.set_message(text.format(name=transfer.name, progress=meter.describe(now)), tone)
+        self.set_message(text.format(name=name, progress=meter.describe(now)), tone)
         self.progress.setValue(BAR_STEPS * meter.done // max(meter.total, 1))
-        self.cancel_button.setVisible(is_download)
+        self.cancel_button.setVisible(isinstance(source, FileDownload) or can_cancel_upload(source))
 
     def _cancel(self) -> None:
-        if self._downloads:
-            next(iter(self._downloads)).is_cancelled = True
+        if self._shown is None:
+            return
+        source = self._shown.source
+        if isinstance(source, FileDownload):
+            source.is_cancelled = True
+            return
+        text = _("This change will be discarded, including any text that you saved with the files: {name}")
+        prompt = ConfirmPrompt(
+            _("Discard this upload?"),
+            text.format(name=source.label),
+            _("&Discard"),
+            danger=True,
+        )
+        confirm(self.window(), "cancel_upload", prompt, self._messages, partial(self._session.cancel, source))

@@ -8,7 +8,9 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.courses import course as courses
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.submissions.submit import ReplicaProgress, SubmissionProgress
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import (
     FetchChunk,
     GetChunkProgress,
@@ -21,6 +23,7 @@ from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import transfer_banner
 from lms_desktop.views.submissions import sync_status
+from tests.support.polling import eventually
 from tests.views.actor import Actor
 
 SIZE = 2_000_000
@@ -101,11 +104,47 @@ def test_upload_of_course_files_shows_time_left_and_silence(open_app, clock: Man
         clock.now = second
         session.link._emit(ItemChanged(upload(session.person.number, second * 32_000)))
     teacher.wait_for_text("Publish “Slides”: 160 kB of 2.0 MB, about 1 minute left")
+    assert not banner.cancel_button.isVisible(), "the material is already published"
     clock.now += 20
     teacher.wait_for_text("Your files are safe on this computer.")
     assert "The network is not responding" in banner.text()
     session.link._emit(ItemChanged(replace(upload(session.person.number, SIZE), holders=(2,))))
     teacher.wait_until(banner.isHidden)
+
+
+@pytest.mark.usefixtures("cluster")
+def test_cancelling_the_upload_of_a_draft_discards_it(
+    school: DemoSchool, open_app, run, tmp_path: Path
+) -> None:
+    teacher: Actor = open_app("A").sign_in("omar")
+    session = teacher.window.session
+    course = run(courses.list_courses(session))[0].course
+    before = run(drafts.list_drafts(session, course=course))
+    path = tmp_path / "notes.txt"
+    path.write_text("Read this first.")
+    files = run(drafts.validate_files([path]))
+
+    async def is_offline() -> bool:
+        return not (await session.status()).quorum
+
+    for node in school.nodes[1:]:
+        node.kill()
+    run(eventually(is_offline))
+    sent = run(drafts.save_draft(session, course=course, content=Material("Notes"), files=files))
+    slow = replace(sent.item, progress=upload(session.person.number, 32_000).progress)
+    session.link._emit(ItemChanged(slow))
+    teacher.wait_for_text("Draft: 32 kB of 2.0 MB")
+
+    teacher.press("transfer.cancel", settle=False)
+    teacher.press("cancel_upload.ok", settle=False)
+    teacher.wait_until(teacher.window.shell.transfers.isHidden)
+
+    async def is_settled() -> bool:
+        return sent.record_id not in await session.uncommitted_ids()
+
+    run(school.nodes[1].restart())
+    run(eventually(is_settled))
+    assert run(drafts.list_drafts(session, course=course)) == before
 
 
 def test_submission_shows_time_left_and_silence(qtbot, clock: ManualClock) -> None:
