@@ -34,7 +34,8 @@ PROTOCOLS: Final = (1, 2)
 """The lowest and highest supported versions of the peer protocol."""
 PARTS_PROTOCOL: Final = 2
 """The first version in which long messages are sent in parts."""
-MAX_PART_BYTES: Final = 32 << 10
+MAX_PART_BYTES: Final = 64 << 10
+"""Larger parts cost less CPU time, but six must cross a link that falls to 256 kbit/s within 15 s."""
 GENESIS_EPOCH_ID: Final = bytes(16)
 """The epoch ID of the first epoch, which was not started by a disaster recovery."""
 MAX_TIME_MS: Final = 253_370_764_799_999
