@@ -129,17 +129,17 @@ class ChunkExchange:
 
     # --- Downloading ---
 
-    def rank(self, digest: bytes, machines: Iterable[int], *, last: int | None = None) -> list[int]:
+    def rank(self, digest: bytes, machines: Iterable[int], *, last: Collection[int] = ()) -> list[int]:
         """Sort the holders of a chunk, best first: storage nodes, in the same order on every machine.
 
         Args:
-            last: A machine whose link is to be spared. Only those that proved unusable come after it.
+            last: Machines whose links are to be spared. Only those that proved unusable come after them.
         """
         storage_nodes = self._cluster.storage_nodes()
 
         def key(machine: int) -> tuple[bool, bool, bool, bytes]:
             weight = chunk_hash(digest + machine.to_bytes(8, "big"))
-            return self._speeds.is_unusable(machine), machine == last, machine not in storage_nodes, weight
+            return self._speeds.is_unusable(machine), machine in last, machine not in storage_nodes, weight
 
         return sorted(machines, key=key)
 
@@ -189,9 +189,12 @@ class ChunkExchange:
         """Return the chunk from one of the referred peers, or None if no suitable one delivers it."""
         candidates = [machine for machine in referral.machines if machine in self._transport.peers]
         while (peer := await self._choose_referred(candidates)) is not None:
+            asked_at = time.monotonic()
             response = await self._ask(download, peer, holder, is_direct=True)
             if isinstance(response, bytes):
                 return response
+            if time.monotonic() - asked_at > PENDING_POLL_S and not self._is_between_storage_nodes(peer):
+                self._speeds.mark_unusable(peer)  # Otherwise every chunk would lose that time.
             candidates.remove(peer)
         return None
 
@@ -212,7 +215,7 @@ class ChunkExchange:
         request = asyncio.create_task(self._request(download, peer, is_direct=is_direct))
         tasks: list[asyncio.Task[object]] = [request]
         if alternative is not None and self._cluster.has_referrals():
-            tasks.append(asyncio.create_task(self._wait_until_overdue(alternative)))
+            tasks.append(asyncio.create_task(self._wait_until_overdue(peer, alternative)))
         try:
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             if request.done():
@@ -222,10 +225,15 @@ class ChunkExchange:
         finally:
             await cancel_and_wait(*tasks)
 
-    async def _wait_until_overdue(self, alternative: int) -> None:
+    async def _wait_until_overdue(self, peer: int, alternative: int) -> None:
+        """A workstation is checked early, because it could hold every chunk until the first check."""
+        timeouts = self._transport.timeouts
+        is_trusted = peer in self._cluster.storage_nodes()
+        interval_s = timeouts.blob_stall_timeout_s if is_trusted else timeouts.transfer_slow_after_s
         started_at = time.monotonic()
         while True:
-            await asyncio.sleep(self._transport.timeouts.blob_stall_timeout_s)
+            await asyncio.sleep(min(interval_s, timeouts.blob_stall_timeout_s))
+            interval_s *= 2
             if await self._speeds.could_send_within(alternative, (time.monotonic() - started_at) / PATIENCE):
                 return
 
@@ -260,9 +268,8 @@ class ChunkExchange:
                 peer_done = response.done
                 advanced_at = time.monotonic()
                 download.report(peer_done)
-            await asyncio.sleep(
-                asked_at + PENDING_POLL_S / 2 - time.monotonic()
-            )  # in case it answered at once
+            # It may have answered at once.
+            await asyncio.sleep(asked_at + PENDING_POLL_S / 2 - time.monotonic())
         self._speeds.mark_unusable(peer)
         return None
 
@@ -282,7 +289,9 @@ class ChunkExchange:
     ) -> bytes | ChunkReferral | ChunkPending | None:
         digest = request.digest
         download = self._downloads.get(digest)
-        is_coming = download is not None and download.peer != sender.machine
+        # Only referrals are ordered. Workstations that ask each other at random would wait in a circle.
+        may_relay = request.is_direct or self._transport.header.machine in self._cluster.storage_nodes()
+        is_coming = may_relay and download is not None and download.peer != sender.machine
         data = None if is_coming else await asyncio.to_thread(self._store.chunk, digest)
         if data is None and not is_coming:
             return None

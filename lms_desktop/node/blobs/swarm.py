@@ -11,6 +11,7 @@ import math
 import random
 import time
 from collections.abc import AsyncIterator, Callable
+from functools import partial
 
 from lms_desktop.errors import translatable
 from lms_desktop.node.blobs.chunk_exchange import ChunkExchange, ClusterView
@@ -43,6 +44,12 @@ class BlobUnavailableError(BlobError):
     code = "unreachable"
 
 
+def _unavailable_error() -> BlobUnavailableError:
+    return BlobUnavailableError(
+        translatable("The file is not available on any computer that is online"), hint=UNAVAILABLE_HINT
+    )
+
+
 class Transfer:
     """A blob download in progress. See `Swarm.start` for the flags.
 
@@ -50,6 +57,7 @@ class Transfer:
         stored_bytes: The size of the chunks that are on disk.
         arriving_bytes: What has arrived of the chunks in flight.
         missing: The positions of the chunks still needed. Empty until the store has been checked.
+        offered_at: When each machine that has uploaded the blob last offered it.
     """
 
     def __init__(self, digest: bytes, create_task: "Callable[[Transfer], asyncio.Task[Manifest]]") -> None:
@@ -59,8 +67,7 @@ class Transfer:
         self.missing: set[int] = set()
         self.essential = self.wait = False
         self.is_prefetch = True
-        self._author: int | None = None
-        self._offered_at = -math.inf
+        self.offered_at: dict[int, float] = {}
         self.task = create_task(self)
 
     def offer(self, author: int) -> None:
@@ -68,8 +75,7 @@ class Transfer:
 
         The offer lapses unless it is repeated, so a cancelled upload stops using its author's link.
         """
-        self._author = author
-        self._offered_at = time.monotonic()
+        self.offered_at[author] = time.monotonic()
 
     @property
     def done_bytes(self) -> int:
@@ -77,9 +83,10 @@ class Transfer:
         return self.stored_bytes + self.arriving_bytes
 
     @property
-    def author(self) -> int | None:
-        """The machine whose offer is current, if any."""
-        return self._author if time.monotonic() - self._offered_at < OFFER_TTL_S else None
+    def authors(self) -> set[int]:
+        """The machines whose offers are current. Those that hold a handed-off copy may upload it too."""
+        since = time.monotonic() - OFFER_TTL_S
+        return {author for author, offered_at in self.offered_at.items() if offered_at > since}
 
 
 class Swarm:
@@ -139,6 +146,10 @@ class Swarm:
         transfer.is_prefetch &= is_prefetch
         return transfer
 
+    def uploads_from(self, machine: int) -> set[bytes]:
+        """Return the manifest hashes of the running transfers that a machine has offered."""
+        return {digest for digest, transfer in self._transfers.items() if machine in transfer.offered_at}
+
     async def accept_chunk(self, manifest: Manifest, position: int, data: bytes, transfer: Transfer) -> None:
         """Store a chunk of a transfer, such as a pushed one. Raises like `fetch`, or `HashMismatchError`."""
         if position >= len(manifest.hashes) or len(data) != manifest.chunk_size_at(position):
@@ -169,16 +180,12 @@ class Swarm:
             stored = await asyncio.to_thread(self._store.raw_manifest, digest)
             if stored is not None:
                 return stored
-            machines = self.selector.available(sources)
-            for machine in machines:
-                raw = await self._download_manifest(digest, machine)
-                if raw is not None:
-                    return raw
-            if machines or time.monotonic() > deadline:
-                raise BlobUnavailableError(
-                    translatable("The file is not available on any computer that is online"),
-                    hint=UNAVAILABLE_HINT,
-                )
+            has_sources = any(map(self.selector.is_available, sources()))
+            raw = await self.selector.fetch_from_any(sources, partial(self._download_manifest, digest))
+            if raw is not None:
+                return raw
+            if has_sources or time.monotonic() > deadline:
+                raise _unavailable_error()
             await asyncio.sleep(RETRY_DELAY_S)
 
     async def _download_manifest(self, digest: bytes, machine: int) -> bytes | None:
@@ -223,7 +230,7 @@ class Swarm:
         while time.monotonic() < deadline:
             holders = self.chunks.rank(digest, self.selector.available(sources))
             for first in range(len(holders)):
-                async with self.chunks.download(digest, holders[first:]) as data:
+                async with self.chunks.download(digest, self._likely_holders(holders[first:])) as data:
                     if data is not None:
                         with contextlib.suppress(BlobError, DiskFullError):
                             await asyncio.to_thread(self._store.put_chunk, digest, data)
@@ -233,9 +240,14 @@ class Swarm:
             await asyncio.sleep(RETRY_DELAY_S)
             if (stored := await asyncio.to_thread(self._store.chunk, digest)) is not None:
                 return stored
-        raise BlobUnavailableError(
-            translatable("The file is not available on any computer that is online"), hint=UNAVAILABLE_HINT
-        )
+        raise _unavailable_error()
+
+    def _likely_holders(self, ranked: list[int]) -> list[int]:
+        """Keep a slow storage node from being abandoned for a nearby peer, which may not have the chunk."""
+        storage_nodes = self.cluster.storage_nodes()
+        if ranked[0] not in storage_nodes:
+            return ranked
+        return [machine for machine in ranked if machine in storage_nodes]
 
     @contextlib.asynccontextmanager
     async def _prefetch_slot(self) -> AsyncIterator[None]:
@@ -287,6 +299,14 @@ class _Download:
         self._missing.update(await asyncio.to_thread(self._store.missing_chunks, manifest))
         self._transfer.stored_bytes = manifest.total_size - sum(map(manifest.chunk_size_at, self._missing))
         self._counted_bytes = self._transfer.stored_bytes
+        if self._missing:
+            await self._download_missing(manifest)
+            # Nothing refers to an uncommitted blob, so its first chunks may have been deleted by now.
+            if not await asyncio.to_thread(self._store.complete_blobs, [self._transfer.digest]):
+                raise _unavailable_error()
+        return manifest
+
+    async def _download_missing(self, manifest: Manifest) -> None:
         try:
             while self._missing:
                 self._start_downloads(manifest)
@@ -307,15 +327,13 @@ class _Download:
             if self._turn is not None:
                 self._swarm._uploads.leave(self._turn)
             await cancel_and_wait(*self._downloads.values(), *self._bitmap_requests.values())
-        return manifest
 
     def _sources(self) -> list[int]:
-        author = self._transfer.author
-        return list({*self._other_sources(), *([] if author is None else [author])})
+        return list({*self._other_sources(), *self._transfer.authors})
 
     @property
     def _is_queued(self) -> bool:
-        return self._turn is not None and not self._turn.is_admitted and self._transfer.author is not None
+        return self._turn is not None and not self._turn.is_admitted and bool(self._transfer.authors)
 
     def _has_stalled(self) -> bool:
         if self._downloads or self._is_queued:
@@ -357,7 +375,7 @@ class _Download:
             return
         self._refreshed_at = time.monotonic()
         complete = (1 << len(manifest.hashes)) - 1
-        likely = {*self._swarm.cluster.storage_nodes(), self._transfer.author}
+        likely = {*self._swarm.cluster.storage_nodes(), *self._transfer.authors}
         machines = [
             machine
             for machine in self._selector.available(self._sources)
@@ -379,14 +397,14 @@ class _Download:
         """Request the first missing chunks that some source has."""
         if self._expects_better_holder():
             return
-        author = self._transfer.author
+        authors = self._transfer.authors
         sources = [machine for machine in self._selector.available(self._sources) if machine in self._bitmaps]
         for position in sorted(self._missing - self._downloads.keys()):
             if len(self._downloads) >= MAX_CHUNKS_PER_TRANSFER:
                 return
             holders = [machine for machine in sources if self._bitmaps[machine] >> position & 1]
-            if holders and (holders != [author] or self._has_turn(manifest)):
-                ranked = self._swarm.chunks.rank(manifest.hashes[position], holders, last=author)
+            if holders and (not authors.issuperset(holders) or self._has_turn(manifest)):
+                ranked = self._swarm.chunks.rank(manifest.hashes[position], holders, last=authors)
                 self._downloads[position] = asyncio.create_task(self._download(manifest, position, ranked))
 
     def _expects_better_holder(self) -> bool:

@@ -54,8 +54,10 @@ class Timeouts:
     # Log segments and blobs
     transfer_request_timeout_s: float = 3.0
     """How long a peer has to start sending part of a segment, snapshot or blob."""
-    transfer_slow_after_s: float = 5.0
+    transfer_slow_after_s: float = 1.0
     """A response that takes longer can mark its peer as slow, if others are much faster."""
+    transfer_rival_after_s: float = 5.0
+    """How long a manifest, or part of a segment or snapshot, may take before other peers are tried too."""
     transfer_outage_s: float = 60.0
     """How long a segment or snapshot download waits for a source that was supplying it to return."""
     segment_peer_backoff_s: float = 10.0

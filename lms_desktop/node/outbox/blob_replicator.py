@@ -286,7 +286,10 @@ class BlobReplicator:
         online = filter(self._transport.is_online, candidates)
         is_stored = not item.attestations.keys().isdisjoint(candidates)
         node = None if is_stored else next(chain(online, candidates), None)
-        is_pipelined = len(manifest.hashes) > 1 and self._swarm.cluster.has_referrals()
+        cluster = self._swarm.cluster
+        # A storage node does not refer the other storage nodes, so they would each download from it.
+        will_refer = cluster.has_referrals() and self._machine not in cluster.storage_nodes()
+        is_pipelined = will_refer and len(manifest.hashes) > 1
         return FirstCopy(node, self._host.timeouts, is_pipelined=is_pipelined)
 
     def _confirms_rejection(self, item: Item, error: PeerError) -> bool:
@@ -341,8 +344,10 @@ class BlobReplicator:
         envelope = Envelope.parse(request.envelope)
         manifest = Manifest.decode(request.manifest)
         self._validate(envelope, manifest, digest, request.arrival)
-        if digest not in self._receiving and len(self._receiving) >= MAX_CONCURRENT_UPLOADS:
-            raise PeerError("busy", "Too many uploads are in progress")
+        # A transfer outlives the request that started it, so requests alone do not bound them.
+        for running in (self._receiving, self._swarm.uploads_from(sender.machine)):
+            if digest not in running and len(running) >= MAX_CONCURRENT_UPLOADS:
+                raise PeerError("busy", "Too many uploads are in progress")
         self._receiving.add(digest)
         try:
             await asyncio.to_thread(self._store.put_manifest, request.manifest)
@@ -350,7 +355,7 @@ class BlobReplicator:
                 digest, self.other_storage_nodes, essential=not has_trait(envelope.kind, Trait.COURSE_FILES)
             )
             # The first answer comes early, because a requester that must push is waiting for `wanted`.
-            wait_s = POLL_INTERVAL_S if transfer.author is None else LONG_POLL_S
+            wait_s = LONG_POLL_S if transfer.authors else POLL_INTERVAL_S
             if sender.machine != self._machine:
                 transfer.offer(sender.machine)
             if request.chunk is not None:

@@ -15,6 +15,7 @@ from typing import Final
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.replication.gossip import Gossip
+from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import EntryType
@@ -23,7 +24,6 @@ from lms_desktop.trust.envelope import is_erased, payload_hash
 
 GRACE_TICKS: Final = 10
 """How many seconds a condition must persist, to allow for purges and gossip still in flight."""
-REQUEST_TIMEOUT_S: Final = 3.0
 
 
 class ContentFetcher:
@@ -34,6 +34,7 @@ class ContentFetcher:
         self._ledger = host.ledger
         self._storage = host.storage
         self._transport = host.transport
+        self._selector = PeerSelector(host.transport, host.timeouts.blob_peer_backoff_s)
         self._reports = gossip.reports
         self._unjustified_ticks = self._blocked_index = self._blocked_ticks = 0
         self._fetch_task: asyncio.Task[None] | None = None
@@ -84,16 +85,19 @@ class ContentFetcher:
         if local_entry is None or not is_erased(local_entry.payload):
             return
         expected_hash = payload_hash(EntryType.COMMAND, local_entry.payload)
-        for machine in self._transport.online_peers():
+
+        async def fetch(machine: int) -> bytes | None:
             try:
-                payload = await self._transport.request(machine, GetEntryPayload(index), REQUEST_TIMEOUT_S)
+                payload = await self._selector.request(machine, GetEntryPayload(index))
             except PeerError:
-                continue
-            if payload is None or is_erased(payload) or self._ledger.blocked_index != index:
-                continue
-            if payload_hash(EntryType.COMMAND, payload) == expected_hash:
-                self._host.run_guarded(partial(self._storage.erase, index, payload))
-                return
+                return None
+            if payload is None or is_erased(payload):
+                return None
+            return payload if payload_hash(EntryType.COMMAND, payload) == expected_hash else None
+
+        original = await self._selector.fetch_from_any(self._transport.online_peers, fetch)
+        if original is not None and self._ledger.blocked_index == index:
+            self._host.run_guarded(partial(self._storage.erase, index, original))
 
     def _serve_payload(self, _: Sender, request: GetEntryPayload) -> bytes | None:
         entry = self._storage.entry(request.index) if 0 < request.index <= self._ledger.applied else None

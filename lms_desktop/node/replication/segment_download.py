@@ -211,25 +211,28 @@ class SegmentFetcher:
         except SegmentCorruptError:
             pass
         deadline = time.monotonic() + self.timeouts.segment_stall_timeout_s
-        while True:
-            for machine in self.selector.available(self._sources):
-                index_data = await self._try_request(machine, GetSegmentIndex(number))
-                if index_data is not None:
-                    try:
-                        return await asyncio.to_thread(self._store_index, number, index_data, head)
-                    except SegmentCorruptError as error:
-                        self._penalize(machine, error)
+        download = partial(self._download_index, number, head)
+        while (segment := await self.selector.fetch_from_any(self._sources, download)) is None:
             await self._wait_or_fail(number, deadline)
+        await asyncio.to_thread(self._segments.write_index, segment)
+        return segment
 
     def _load_index(self, number: int, head: bytes) -> SegmentIndex:
         return segment_format.verify_index(
             number, self._segments.size, self._segments.read_index(number), head
         )
 
-    def _store_index(self, number: int, index_data: bytes, head: bytes) -> SegmentIndex:
-        segment = segment_format.verify_index(number, self._segments.size, index_data, head)
-        self._segments.write_index(segment)
-        return segment
+    async def _download_index(self, number: int, head: bytes, machine: int) -> SegmentIndex | None:
+        index_data = await self._try_request(machine, GetSegmentIndex(number))
+        if index_data is None:
+            return None
+        try:
+            return await asyncio.to_thread(
+                segment_format.verify_index, number, self._segments.size, index_data, head
+            )
+        except SegmentCorruptError as error:
+            self._penalize(machine, error)
+            return None
 
     # --- Payloads ---
 
@@ -336,7 +339,8 @@ class _PayloadDownload:
             payloads: Sequence[bytes] = ()
             self._in_flight += 1
             try:
-                payloads = await self._download_range(start, stop)
+                download = partial(self._download_range, start, stop)
+                payloads = await self._fetcher.selector.fetch_from_any(self._fetcher._sources, download) or ()
             finally:
                 self._in_flight -= 1
                 if start + len(payloads) < stop:
@@ -369,32 +373,28 @@ class _PayloadDownload:
                 self._buffered_bytes -= sum(map(len, ready))
                 self._progress.set()
 
-    async def _download_range(self, start: int, stop: int) -> Sequence[bytes]:
-        """Return a verified prefix of the range from the first peer that has one, or nothing."""
-        for machine in self._fetcher.selector.available(self._fetcher._sources):
-            payloads = await self._fetcher._try_request(
-                machine, GetSegmentPayloads(self._number, start, stop)
+    async def _download_range(self, start: int, stop: int, machine: int) -> Sequence[bytes] | None:
+        """Return a verified prefix of the range from one peer, or None."""
+        payloads = await self._fetcher._try_request(machine, GetSegmentPayloads(self._number, start, stop))
+        if payloads is None:
+            return None
+        records = self._records[start : start + len(payloads)]
+        if not payloads or len(payloads) > stop - start:
+            self._fetcher._penalize(
+                machine, SegmentCorruptError(self._number, "was received with the wrong number of entries")
             )
-            if payloads is None:
-                continue
-            records = self._records[start : start + len(payloads)]
-            if not payloads or len(payloads) > stop - start:
-                self._fetcher._penalize(
-                    machine,
-                    SegmentCorruptError(self._number, "was received with the wrong number of entries"),
-                )
-                continue
-            invalid = await asyncio.to_thread(segment_format.find_invalid_payload, records, payloads)
-            if invalid is not None:
-                index = self._number * len(self._records) + 1 + start + invalid
-                self._fetcher._penalize(
-                    machine, SegmentCorruptError(self._number, f"was received with invalid entry {index}")
-                )
-                continue
-            if (reconciled := self._reconcile_erasures(start, payloads)) is not None:
-                return reconciled
+            return None
+        invalid = await asyncio.to_thread(segment_format.find_invalid_payload, records, payloads)
+        if invalid is not None:
+            index = self._number * len(self._records) + 1 + start + invalid
+            self._fetcher._penalize(
+                machine, SegmentCorruptError(self._number, f"was received with invalid entry {index}")
+            )
+            return None
+        reconciled = self._reconcile_erasures(start, payloads)
+        if reconciled is None:
             self._fetcher.selector.back_off(machine)  # It may not have applied the purge yet.
-        return ()
+        return reconciled
 
     def _reconcile_erasures(self, start: int, payloads: Sequence[bytes]) -> Sequence[bytes] | None:
         """Make downloaded payloads match the local erasure state of applied entries.

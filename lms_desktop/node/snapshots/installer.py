@@ -225,22 +225,28 @@ class SnapshotInstaller:
         deadline = time.monotonic() + self._timeouts.segment_stall_timeout_s
         lacking = set[int]()
         unreachable = set[int]()
+
+        async def fetch(machine: int) -> bytes | None:
+            try:
+                chunk = await self._selector.request(machine, request)
+            except PeerError as error:
+                if error.code != "busy":
+                    unreachable.add(machine)
+                return None
+            if chunk is not None and rows.hash_chunk(chunk) == manifest.chunks[number][1]:
+                sources.difference_update(unreachable)
+                sources.add(machine)
+                return chunk
+            if chunk is not None:
+                _log.warning("machine %d sent a corrupt snapshot chunk", machine)
+                self._selector.back_off(machine)
+            lacking.add(machine)
+            return None
+
         while sources - lacking and (time.monotonic() < deadline or self._selector.is_receiving):
-            for machine in self._selector.available(lambda: list(sources - lacking)):
-                try:
-                    chunk = await self._selector.request(machine, request)
-                except PeerError as error:
-                    if error.code != "busy":
-                        unreachable.add(machine)
-                    continue
-                if chunk is not None and rows.hash_chunk(chunk) == manifest.chunks[number][1]:
-                    sources.difference_update(unreachable)
-                    sources.add(machine)
-                    return chunk
-                if chunk is not None:
-                    _log.warning("machine %d sent a corrupt snapshot chunk", machine)
-                    self._selector.back_off(machine)
-                lacking.add(machine)
+            chunk = await self._selector.fetch_from_any(lambda: list(sources - lacking), fetch)
+            if chunk is not None:
+                return chunk
             await asyncio.sleep(RETRY_DELAY_S)
         raise SnapshotUnavailableError(f"no reachable computer has chunk {number}")
 

@@ -1,11 +1,14 @@
 """Random selection of peers to download from, with backoff for those that fail."""
 
+import asyncio
+import contextlib
 import random
 import time
-from collections.abc import Callable, Sequence
-from typing import Final
+from collections.abc import Callable, Coroutine, Sequence
+from typing import Any, Final, TypeVar
 
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.transport.parts import MAX_WHOLE_BYTES
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.rpc import Request, ResponseT
@@ -16,8 +19,13 @@ SLOW_RATIO: Final = 16
 """A peer is slow if a response takes `transfer_slow_after_s` and another peer was this many times as fast."""
 SLOW_PEER_S: Final = 600.0
 """How long a slow peer is a last resort."""
+RIVAL_SHARE: Final = 1 / 8
+"""The share of the time for which a second request may use the link, which may simply be slow."""
 
+T = TypeVar("T")
 PeerSupplier = Callable[[], Sequence[int]]
+Fetch = Callable[[int], Coroutine[Any, Any, T | None]]
+"""Gets something from one machine and verifies it. Returns None if the machine does not supply it."""
 
 
 class PeerSelector:
@@ -53,6 +61,37 @@ class PeerSelector:
     def is_available(self, machine: int) -> bool:
         """Return whether the peer is out of backoff."""
         return time.monotonic() >= self._backoff_until.get(machine, 0.0)
+
+    async def fetch_from_any(self, sources: PeerSupplier, fetch: Fetch[T]) -> T | None:
+        """Try the available sources in turn, and return the first result, or None if there is none.
+
+        While one takes long, the others get short trials (hedged requests: Dean and Barroso, 2013), so a peer
+        that trickles cannot hold up what another can supply.
+        """
+        for machine in self.available(sources):
+            request = asyncio.create_task(fetch(machine))
+            rivals = asyncio.create_task(self._overtake(machine, sources, fetch))
+            try:
+                await asyncio.wait((request, rivals), return_when=asyncio.FIRST_COMPLETED)
+                result = request.result() if request.done() else rivals.result()
+            finally:
+                await cancel_and_wait(request, rivals)
+            if result is not None:
+                return result
+        return None
+
+    async def _overtake(self, slow: int, sources: PeerSupplier, fetch: Fetch[T]) -> T:
+        """Try the other sources at doubling intervals, until one succeeds within its trial."""
+        interval_s = self._transport.timeouts.transfer_rival_after_s
+        while True:
+            await asyncio.sleep(interval_s)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(RIVAL_SHARE * interval_s):
+                    for machine in self.available(sources):
+                        if machine != slow and (result := await fetch(machine)) is not None:
+                            self._slow_until[slow] = time.monotonic() + SLOW_PEER_S
+                            return result
+            interval_s *= 2
 
     async def request(
         self, machine: int, request: Request[ResponseT], on_progress: Callable[[int], None] | None = None

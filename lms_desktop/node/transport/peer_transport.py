@@ -694,7 +694,7 @@ class PeerTransport:
         if isinstance(part, PartAck):
             channel.on_ack(part)
             return None
-        if port == CONSENSUS and machine:
+        if port == CONSENSUS and machine and not self.is_rolled_back(machine):
             self._on_message_progress.notify(machine, True)
         return channel.on_part(part)
 

@@ -1,21 +1,27 @@
 """Each chunk crosses a slow link once, because machines that want the same one get it from each other."""
 
 import asyncio
+import math
 import random
 from collections import Counter
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
+from lms_desktop.node.blobs import chunk_exchange
 from lms_desktop.node.blobs.chunk_exchange import ClusterView
-from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
+from lms_desktop.node.blobs.upload_scheduler import UploadScheduler
+from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
-from lms_desktop.protocol.peers import ChunkPending, ProbeSpeed, RequestChunk
+from lms_desktop.protocol.peers import ChunkPending, GetChunkBitmap, GetManifest, ProbeSpeed, RequestChunk
 from lms_desktop.protocol.rpc import Request
 from lms_desktop.trust.manifest import Manifest
 from tests.node.blob_peers import BlobPeer, ChunkCopy, before_requests, connected_blob_peers, record_copies
@@ -26,7 +32,12 @@ from tests.support.polling import eventually
 STORAGE = (1, 2, 3)
 CHUNK = 100_000
 DATA = random.Random(5).randbytes(4 * CHUNK)
-PATIENT = Timeouts(blob_nearby_s=1_000.0, blob_stall_timeout_s=60.0, transfer_request_timeout_s=60.0)
+PATIENT = Timeouts(
+    blob_nearby_s=1_000.0,
+    blob_stall_timeout_s=60.0,
+    transfer_request_timeout_s=60.0,
+    transfer_slow_after_s=60.0,
+)
 """A busy test machine must not make a peer look distant or slow."""
 
 
@@ -220,5 +231,144 @@ def test_a_silent_author_does_not_hold_up_the_next(tmp_path: Path) -> None:
             waiting.offer(5)
             await waiting.task
             assert not silent.task.done()
+
+    run(scenario())
+
+
+def test_a_classmate_cannot_hold_each_chunk_for_just_under_the_stall_timeout(tmp_path: Path) -> None:
+    timeouts = replace(PATIENT, blob_stall_timeout_s=1_000.0, transfer_slow_after_s=0.1)
+
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 2, timeouts) as network:
+            _name, manifest = network.store(STORAGE)
+            await network.read(4, manifest)
+            sizes = count(1)
+            network.peers[4].transport.on_request(RequestChunk, lambda *_: ChunkPending(next(sizes)))
+            assert await network.read(5, manifest) == DATA
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("is_switched_off", [True, False])
+def test_a_classmate_who_wastes_time_is_not_asked_for_every_chunk(
+    tmp_path: Path, is_switched_off: bool
+) -> None:
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 2, replace(PATIENT, blob_peer_backoff_s=0.0)) as network:
+            _name, manifest = network.store(STORAGE)
+            await network.read(4, manifest)
+            asked = count()
+
+            async def fail_slowly(*_: object) -> None:
+                next(asked)
+                await asyncio.sleep(0.6)
+                if is_switched_off:
+                    raise PeerError("timeout", "No response")
+
+            network.peers[4].transport.on_request(RequestChunk, fail_slowly)
+            assert await network.read(5, manifest) == DATA
+            assert next(asked) == 1
+
+    run(scenario())
+
+
+def test_a_distant_storage_node_is_not_abandoned_for_a_classmate_without_the_file(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 2, replace(PATIENT, blob_stall_timeout_s=0.1)) as network:
+            chunk = network.store([1])[1].hashes[0]
+            asked: list[int] = []
+
+            async def slow_link(machine: int, rpc: Request[Any]) -> None:
+                asked.append(machine)
+                if machine == 1:
+                    await asyncio.sleep(1.5)
+
+            before_requests(network.peers[4].transport, slow_link)
+            assert await network.swarms[4].fetch_chunk(chunk, lambda: (1, 5)) == DATA[:CHUNK]
+            assert asked == [1]
+
+    run(scenario())
+
+
+def test_students_who_all_lack_a_file_do_not_wait_for_each_other(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 3, replace(PATIENT, blob_stall_timeout_s=0.1)) as network:
+            asks = {4: 5, 5: 6, 6: 4}
+            reads = (
+                network.swarms[student].fetch_chunk(bytes(32), partial(list, [other]))
+                for student, other in asks.items()
+            )
+            with patch.object(chunk_exchange, "MAX_PENDING_S", math.inf):
+                errors = await asyncio.gather(*reads, return_exceptions=True)
+            assert all(isinstance(error, BlobUnavailableError) for error in errors)
+
+    run(scenario())
+
+
+def test_a_peer_that_withholds_a_manifest_is_overtaken(tmp_path: Path) -> None:
+    timeouts = replace(PATIENT, transfer_request_timeout_s=1_000.0, transfer_rival_after_s=0.1)
+
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 2, timeouts) as network:
+            name, manifest = network.store([1])
+            sources = [4]
+
+            async def withhold(*_: object) -> None:
+                sources.extend((2, 1))
+                await asyncio.Event().wait()
+
+            network.peers[4].transport.on_request(GetManifest, withhold)
+            assert await network.swarms[5].fetch_manifest(name, lambda: sources) == manifest.encode()
+            assert network.swarms[5].selector.available(lambda: sources)[-1] == 4
+
+    run(scenario())
+
+
+def test_another_machines_offer_does_not_displace_the_author(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 2) as network:
+            name, manifest = network.store([4])
+            network.peers[1].store.put_manifest(manifest.encode())
+            transfer = network.swarms[1].start(name, tuple)
+            transfer.offer(4)
+            transfer.offer(5)
+            assert await transfer.task == manifest
+
+    run(scenario())
+
+
+def test_a_transfer_fails_if_its_earlier_chunks_were_deleted_meanwhile(tmp_path: Path) -> None:
+    """Garbage collection does that to an uncommitted blob when the clock is corrected by years."""
+
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 1) as network:
+            name, manifest = network.store([4])
+            store = network.peers[1].store
+            store.put_chunk(manifest.hashes[0], DATA[:CHUNK])
+
+            async def delete_first(_machine: int, rpc: Request[Any]) -> None:
+                if isinstance(rpc, GetChunkBitmap):
+                    store.delete_objects(manifest.hashes[:1])
+
+            before_requests(network.peers[1].transport, delete_first)
+            with pytest.raises(BlobUnavailableError):
+                await network.swarms[1].fetch(name, lambda: [4])
+
+    run(scenario())
+
+
+def test_only_a_small_upload_bypasses_the_queue(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with swarm_network(tmp_path, 1) as network:
+            large = network.swarms[1].start(network.store([4])[0], tuple)
+            with patch.object(UploadScheduler, "admits", return_value=False) as admits:
+                large.offer(4)
+                await eventually(lambda: admits.called)
+                small = network.swarms[1].start(network.store([4], b"short essay")[0], tuple)
+                small.offer(4)
+                await small.task
+                assert len(network.copies) == 1
+            large.offer(4)
+            await large.task
 
     run(scenario())

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
 from lms_desktop.node.replication.gossip import PeerReport
 from lms_desktop.node.replication.missing_content import GRACE_TICKS, ContentFetcher
 from lms_desktop.node.storage.compaction import compact, delete_compacted_rows, is_compaction_due, purge
@@ -312,6 +313,7 @@ class FakeHost:
     raft = SimpleNamespace(commit_index=0)
     leader = None
     voters = (1, 3, 4, 5)
+    timeouts = DEFAULT_TIMEOUTS
 
     def __init__(self, replica: LedgerReplica, transport: object, machine: int = 1) -> None:
         self.ledger, self.storage = replica.ledger, replica

@@ -3,6 +3,8 @@
 import asyncio
 import random
 from collections import Counter
+from collections.abc import Collection
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -10,15 +12,18 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.node.blobs.chunk_exchange import ClusterView
+from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.outbox import blob_replicator
+from lms_desktop.node.outbox.first_copy import FirstCopy
 from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.protocol.peers import GetChunkBitmap, RequestChunk, StoreBlob
+from lms_desktop.protocol.peers import FetchProgress, GetChunk, GetChunkBitmap, RequestChunk, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from tests.node.blob_peers import ChunkCopy, before_requests, record_copies
 from tests.node.blobs.files import manifest_of
 from tests.node.endpoints import connected_endpoints
-from tests.node.in_process import InProcessNode, in_process_cluster
+from tests.node.in_process import InProcessCluster, InProcessNode, in_process_cluster
 from tests.node.outbox.helpers import make_submission, run
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
@@ -32,15 +37,29 @@ def sent_by(author: InProcessNode, copies: list[ChunkCopy]) -> Counter[bytes]:
     return Counter(copy.digest for copy in copies if copy.source == author.number)
 
 
-@pytest.mark.parametrize("has_referrals", [True, False])
-def test_each_chunk_leaves_the_author_once(tmp_path: Path, has_referrals: bool) -> None:
+def set_view(nodes: InProcessCluster, storage_nodes: Collection[int], *, has_referrals: bool) -> None:
+    """Make the transfers of all nodes see this cluster."""
+    for node in nodes.running.values():
+        swarm = node.work._swarm
+        swarm.cluster = ClusterView(lambda: storage_nodes, lambda: has_referrals)
+        swarm.chunks._cluster = swarm.cluster
+
+
+@pytest.mark.parametrize(("has_referrals", "is_storage_node"), [(True, False), (True, True), (False, False)])
+def test_each_chunk_leaves_the_author_once(
+    tmp_path: Path, has_referrals: bool, is_storage_node: bool
+) -> None:
+    async def slow_link(_machine: int, rpc: Request[Any]) -> None:
+        if isinstance(rpc, GetChunk | RequestChunk) and rpc.digest == CHUNKS[-1]:
+            await asyncio.sleep(2.0)  # The author hears of progress before the first copy is complete.
+
     async def scenario() -> None:
         async with in_process_cluster(tmp_path, timeouts=PATIENT) as nodes:
             author = await nodes.leader()
-            for node in nodes.running.values():
-                swarm = node.work._swarm
-                swarm.cluster = ClusterView(swarm.cluster.storage_nodes, lambda: has_referrals)
-                swarm.chunks._cluster = swarm.cluster
+            others = nodes.running.keys() - {author.number}
+            set_view(nodes, set(nodes.running) if is_storage_node else others, has_referrals=has_referrals)
+            for number in others:
+                before_requests(nodes.running[number].endpoint.transport, slow_link)
             copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
             envelope, name = make_submission(nodes.school, author, nodes.school.alice, DATA)
             item = await author.work._dispatcher.submit(envelope.raw, name, "film")
@@ -66,12 +85,13 @@ def test_a_machine_that_accepts_no_connections_pushes_each_chunk_once(tmp_path: 
 
 
 def test_another_storage_node_takes_over_and_fetches_only_what_it_lacks(tmp_path: Path) -> None:
-    timeouts = Timeouts(blob_stall_timeout_s=60.0, extra_attestation_wait_s=0.0)
+    timeouts = replace(PATIENT, extra_attestation_wait_s=0.0)
 
     async def scenario() -> None:
         async with in_process_cluster(tmp_path, timeouts=timeouts) as nodes:
             author = await nodes.leader()
             first, second = (node for node in nodes.running.values() if node is not author)
+            set_view(nodes, (first.number, second.number), has_referrals=True)
             copies = record_copies(*(node.endpoint.transport for node in nodes.running.values()))
 
             async def hold_the_rest(_machine: int, rpc: Request[Any]) -> None:
@@ -103,5 +123,42 @@ def test_a_pushed_chunk_reports_progress_while_it_is_sent() -> None:
             await laptop.transport.request(2, push, WAIT_S, on_sent=sent.append)
             assert sent == sorted(sent)
             assert len(set(sent)) > 3
+
+    run(scenario())
+
+
+def test_one_machine_cannot_keep_ever_more_uploads_running(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, timeouts=PATIENT) as nodes:
+            author = await nodes.leader()
+            storage, other = (node for node in nodes.running.values() if node is not author)
+            author.endpoint.transport.on_request(GetChunkBitmap, lambda *_: None)
+
+            async def offer(sender: InProcessNode, data: bytes) -> object:
+                envelope, name = make_submission(nodes.school, author, nodes.school.alice, data)
+                request = StoreBlob(envelope.raw, author.store.raw_manifest(name) or b"")
+                return await sender.endpoint.transport.request(storage.number, request, WAIT_S)
+
+            await eventually(lambda: storage.ledger.applied == author.ledger.applied)
+            with patch.object(blob_replicator, "MAX_CONCURRENT_UPLOADS", 2):
+                for data in (b"first", b"second", b"first"):
+                    assert isinstance(await offer(author, data), FetchProgress)
+                with pytest.raises(PeerError, match="Too many uploads"):
+                    await offer(author, b"third")
+                assert isinstance(await offer(other, b"third"), FetchProgress)
+
+    run(scenario())
+
+
+@pytest.mark.parametrize("fault", ["fails", "is silent"])
+def test_the_others_start_if_the_chosen_storage_node_never_does(fault: str) -> None:
+    async def scenario() -> None:
+        silence_s = 1_000.0 if fault == "fails" else 0.05
+        first_copy = FirstCopy(1, Timeouts(first_copy_silence_s=silence_s), is_pipelined=True)
+        assert not first_copy.claim_push(2)
+        if fault == "fails":
+            first_copy.on_failure(1)
+            assert [first_copy.claim_push(node) for node in (2, 3)] == [True, False]
+        await asyncio.wait_for(first_copy.wait(2), WAIT_S)
 
     run(scenario())

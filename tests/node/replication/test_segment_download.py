@@ -130,6 +130,24 @@ async def test_peer_sending_invalid_data_is_avoided(tmp_path: Path, kind: type[R
         await downloader.fetcher.close()
 
 
+@pytest.mark.parametrize("kind", [GetSegmentIndex, GetSegmentPayloads])
+@async_test
+async def test_peer_that_holds_a_request_is_overtaken(tmp_path: Path, kind: type[Request[Any]]) -> None:
+    timeouts = Timeouts(transfer_request_timeout_s=1_000.0, transfer_rival_after_s=0.1)
+    async with segment_peers(tmp_path, 3, timeouts) as (endpoints, storages):
+        sources = [2]
+
+        async def hold(*_: object) -> None:
+            sources[:] = [2, 3]
+            await asyncio.Event().wait()
+
+        endpoints[1].transport.on_request(kind, hold)
+        downloader = Downloader(endpoints[0], storages[0], sources)
+        await downloader.download_all()
+        assert read_log(storages[0], 3 * SIZE) == ENTRIES[: 3 * SIZE]
+        await downloader.fetcher.close()
+
+
 @async_test
 async def test_target_inside_segment_is_rejected_without_penalty(
     tmp_path: Path,

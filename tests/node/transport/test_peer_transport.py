@@ -495,6 +495,50 @@ def test_message_from_earlier_boot_is_dropped() -> None:
     run(main())
 
 
+def test_parts_from_an_earlier_boot_do_not_count_as_contact() -> None:
+    """A rolled-back copy of the leader could otherwise keep its followers from holding an election."""
+
+    async def main() -> None:
+        async with connected_endpoints(1, 2) as (node1, node2):
+            contacts: list[int] = []
+            node1.transport.on_message_progress(lambda machine, _is_incoming: contacts.append(machine))
+            earlier = node2.set_header()
+            node2.transport.set_header(replace(earlier, boot=earlier.boot + 1, nonce=bytes(16)))
+            await send_until_delivered(node2, node1, Inbox(node1), 1)
+            node2.transport.versions.record_peer_range(1, node1.transport.versions.local_range)
+
+            async def send_long_message() -> None:
+                contacts.clear()
+                assert node2.transport.send(1, ForwardedCommands((bytes(20_000),)))
+                await eventually(lambda: not node2.transport.is_sending(1))
+
+            await send_long_message()
+            assert contacts
+            node2.transport.set_header(earlier)
+            await send_long_message()
+            await send_long_message()
+            assert not contacts
+
+    run(main())
+
+
+def test_ordered_message_does_not_overtake_a_long_one() -> None:
+    async def main() -> None:
+        async with connected_endpoints(1, 2) as (node1, node2):
+            inbox = Inbox(node1)
+            await send_until_delivered(node2, node1, inbox, 1)
+            node2.transport.versions.record_peer_range(1, node1.transport.versions.local_range)
+            node1.transport.on_message(
+                ForwardedCommands, lambda sender, _: inbox.messages.append((sender, 2))
+            )
+            assert node2.transport.send(1, ForwardedCommands((bytes(50_000),)))
+            assert node2.transport.send(1, TimeoutNow(3))
+            await eventually(lambda: {2, 3} <= set(inbox.values))
+            assert inbox.values[-2:] == [2, 3]
+
+    run(main())
+
+
 def test_duplicate_boot_can_only_query_its_status() -> None:
     """A copied machine key: the same boot counter with two nonces."""
 

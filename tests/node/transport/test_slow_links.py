@@ -14,7 +14,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.transport.peer_selector import PeerSelector
 from lms_desktop.protocol.latest_values import ReplicateValues
-from lms_desktop.protocol.peers import PROTOCOLS, GetChunk, GetFreeSpace, StoreBlob
+from lms_desktop.protocol.peers import PROTOCOLS, ForwardedCommands, GetChunk, GetFreeSpace, StoreBlob
 from lms_desktop.protocol.rpc import Request
 from tests.node.endpoints import Endpoint, connect_all, connected_endpoints
 from tests.node.raft_hosts import host_cluster, run, wait_for_leader
@@ -229,5 +229,29 @@ def test_leader_keeps_its_term_while_entries_cross_a_slow_link(tmp_path: Path) -
                 assert all(isinstance(result, ProposalApplied) for result in results)
                 assert {node.host.raft.term for node in nodes} == {term}
                 assert link.carried_bytes - carried < 1.5 * 2 * 120_000
+
+    run(main)
+
+
+def test_former_leader_stops_sending_long_messages(tmp_path: Path) -> None:
+    """Their parts would count as contact with a leader, and hold off an election."""
+
+    async def main() -> None:
+        async with host_cluster(tmp_path, 3) as nodes:
+            leader = await wait_for_leader(nodes)
+            distant, successor = (node.endpoint for node in nodes if node is not leader)
+            transport = leader.endpoint.transport
+            await leader.propose(b"short")
+            async with behind_slow_link(leader.endpoint, [distant], RATE / 10):
+                message = ForwardedCommands((bytes(60_000),) * 16)
+                await eventually(lambda: transport.send(distant.number, message))
+                assert transport.is_sending(distant.number)
+
+                def has_stepped_down() -> bool:
+                    leader.host.transfer_leadership(successor.number)
+                    return not leader.host.is_leader
+
+                await eventually(has_stepped_down)
+                assert not transport.is_sending(distant.number)
 
     run(main)
