@@ -11,6 +11,7 @@ from lms_desktop.gateway.admission import Admission
 from lms_desktop.gateway.errors import RefusedError, error_reply
 from lms_desktop.gateway.limits import MAX_FRAME_BYTES, BoundedDict
 from lms_desktop.gateway.requests import StudentRequests
+from lms_desktop.protocol.gateway import PIECE_BYTES, PIECES_VERSION, ReplyPiece, split_chunk
 from lms_desktop.protocol.local import Event, Subscribe
 from lms_desktop.protocol.rpc import Call, encode_reply
 from lms_desktop.wire import WireError, decode
@@ -18,6 +19,7 @@ from lms_desktop.wire import WireError, decode
 CONTROL_FRAME_INTERVAL_S: Final = 0.1
 BYTES_PER_CALL: Final = 256 << 10
 """A longer message counts as several calls."""
+MAX_WHOLE_REPLY_BYTES: Final = 2 * PIECE_BYTES
 
 
 async def receive_call(socket: web.WebSocketResponse, limit: int = MAX_FRAME_BYTES) -> Call:
@@ -43,12 +45,14 @@ class DeviceConnection:
         self,
         socket: web.WebSocketResponse,
         public: bytes,
+        protocol: int,
         requests: StudentRequests,
         admission: Admission,
         max_calls: int,
     ) -> None:
         self.public = public
         self._socket = socket
+        self._protocol = protocol
         self._requests = requests
         self._admission = admission
         self._slots = asyncio.Semaphore(max_calls)
@@ -104,7 +108,7 @@ class DeviceConnection:
     async def _answer(self, call: Call) -> None:
         try:
             with self._requests.buffering(len(call.request)):
-                await self._send(await self._reply_to(call))
+                await self._send_reply(call.number, await self._reply_to(call))
         except ConnectionError:
             self.end()
         self._slots.release()
@@ -118,6 +122,15 @@ class DeviceConnection:
             return encode_reply(call.number, await handler(request))
         except Exception as error:
             return error_reply(call.number, error)
+
+    async def _send_reply(self, number: int, reply: bytes) -> None:
+        if self._protocol < PIECES_VERSION or len(reply) <= MAX_WHOLE_REPLY_BYTES:
+            await self._send(reply)
+            return
+        with self._requests.buffering(len(reply)):
+            pieces = split_chunk(reply)
+            for count, piece in enumerate(pieces, 1):
+                await self._send(encode_reply(0, ReplyPiece(number, piece, count == len(pieces))))
 
     async def _send_events(self) -> None:
         while await self._has_events.wait():

@@ -107,8 +107,8 @@ class Hub:
 
     async def _handshake(
         self, socket: web.WebSocketResponse, address: str
-    ) -> tuple[bytes, StudentRequests] | None:
-        """Answer the first call, and return the device's key and its student if it has signed in."""
+    ) -> tuple[bytes, int, StudentRequests] | None:
+        """Answer the first call, and return a device's key, protocol version and student if it signs in."""
         challenge = Challenge(
             *PROTOCOLS, self.admission.cluster_id, random_bytes(32), self.admission.now_ms()
         )
@@ -130,7 +130,7 @@ class Hub:
             await socket.send_bytes(error_reply(call.number, error))
             return None
         await socket.send_bytes(encode_reply(call.number, encode(grants[0])))
-        return public, requests
+        return public, request.protocol, requests
 
     async def _pair(self, request: ClaimPairing, address: str) -> object:
         failures = self._failed_pairings[address]
@@ -159,6 +159,7 @@ class Hub:
         transport: asyncio.Transport,
         socket: web.WebSocketResponse,
         public: bytes,
+        protocol: int,
         requests: StudentRequests,
     ) -> None:
         """Beyond a student's limit, their oldest connection, which is probably dead, makes way."""
@@ -166,7 +167,7 @@ class Hub:
         if len(connections) >= 2 * self._limits.connections_per_student:  # the ended ones are still draining
             return
         connection = DeviceConnection(
-            socket, public, requests, self.admission, self._limits.calls_per_connection
+            socket, public, protocol, requests, self.admission, self._limits.calls_per_connection
         )
         connections.append(connection)
         for oldest in connections[: -self._limits.connections_per_student]:

@@ -12,7 +12,8 @@ Requests are idempotent, so a device that reconnects resends them unchanged. It 
 for files, so that they do not delay other calls.
 
 A browser sees nothing of a message until all of it has arrived, and a chunk takes 33 s at 256 kbit/s. So from
-version 2, chunks travel in pieces. Each reply shows progress, and a broken connection loses few pieces.
+version 2, chunks travel in pieces. Each reply shows progress, and a broken connection loses few pieces. Any
+other long reply is sent as `ReplyPiece` events.
 """
 
 from enum import StrEnum
@@ -91,6 +92,16 @@ class FetchPiece(Request[ChunkPiece]):
 
     digest: Hash
     index: PieceIndex
+
+
+class ReplyPiece(Record, tag=True):
+    """An event with the next bytes of the encoded `rpc.Reply` to call `number`."""
+
+    SINCE = 2
+
+    number: Count
+    data: Annotated[bytes, Meta(max_length=PIECE_BYTES)]
+    is_last: bool
 
 
 class PresentPermits(Request[None]):

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.client.courses import announcements
 from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.client.home_access import gateway_client
 from lms_desktop.client.home_access.devices import open_device_session
@@ -14,6 +15,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.protocol.local import GetStatus
+from lms_desktop.school.courses.announcements import Announcement, list_announcements
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom, submit_file
@@ -117,5 +119,36 @@ def test_a_call_outlasts_its_timeout_while_earlier_replies_arrive(classroom: Cla
             sockets[0].gate = asyncio.Semaphore(0)
             with pytest.raises(NodeUnreachableError):
                 await link.call(GetStatus(), timeout_s=0.1)
+
+    asyncio.run(scenario())
+
+
+@dataclass
+class SlowSocket(NativeSocket):
+    """Receives 128 kB a second and, like a browser, passes on only whole messages."""
+
+    async def receive(self) -> bytes:
+        message = await super().receive()
+        await asyncio.sleep(len(message) / 128_000)
+        return message
+
+
+def test_a_long_reply_outlasts_its_timeout_while_it_arrives(classroom: Classroom) -> None:
+    student = classroom.students[0]
+    text = "\N{TROPICAL FISH}" * 8_000
+
+    async def scenario() -> None:
+        for number in range(30):
+            content = Announcement(f"Day {number}", text)
+            await announcements.publish(classroom.instructor, course=classroom.course, content=content)
+        async with open_home(classroom) as home:
+
+            async def open_socket() -> SlowSocket:
+                return SlowSocket((await home.open_socket()).raw)
+
+            link = (await sign_in_through(home, student, open_socket)).link
+            link.timeouts = replace(link.timeouts, call_s=5)  # The reply takes 7.5 s.
+            rows = await link.query(list_announcements, student.person.number, classroom.course)
+            assert [row.content.text for row in rows] == [text] * 30
 
     asyncio.run(scenario())

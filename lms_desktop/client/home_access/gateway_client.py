@@ -44,6 +44,7 @@ from lms_desktop.protocol.gateway import (
     PresentPermits,
     PutPiece,
     Refusal,
+    ReplyPiece,
     SignIn,
     split_chunk,
 )
@@ -148,6 +149,7 @@ class _Channel:
         self.calls: dict[int, tuple[bytes, asyncio.Future[Reply | ClientError]]] = {}
         self.received = 0
         self.replies = 0  # `received` without events
+        self.partial_replies: dict[int, bytes] = {}
         self.wake = asyncio.Event()
 
     async def send(self, frame: bytes) -> None:
@@ -160,6 +162,17 @@ class _Channel:
     def resolve(self, number: int, outcome: Reply | ClientError) -> None:
         if number in self.calls and not (future := self.calls[number][1]).done():
             future.set_result(outcome)
+
+    async def add_piece(self, piece: ReplyPiece) -> None:
+        """Resolve a call once its reply is complete. Raises `WireError` if that is malformed or too long."""
+        self.replies += 1
+        raw = self.partial_replies.pop(piece.number, b"") + piece.data
+        if piece.is_last or len(raw) > MAX_MESSAGE_BYTES:
+            self.resolve(piece.number, decode(Reply, raw, limit=MAX_MESSAGE_BYTES))
+        else:
+            self.partial_replies[piece.number] = raw
+            # The gateway hangs up on a silent device, and its ping would wait behind the other pieces.
+            await self.send(encode_call(_SUBSCRIBE_ID, Subscribe()))
 
     def fail_all(self, error: ClientError) -> None:
         for number in self.calls:
@@ -363,9 +376,10 @@ class GatewayClient(Link):
                 for frame in unanswered:
                     await socket.send(frame)
                 while True:
-                    self._deliver(channel, await _receive(socket))
+                    await self._deliver(channel, await _receive(socket))
             finally:
                 channel.socket = None
+                channel.partial_replies.clear()
 
     def _announce_connection(self) -> None:
         is_reconnection = self.problem is not None
@@ -376,15 +390,17 @@ class GatewayClient(Link):
         if is_reconnection:
             self._emit(Changed(ALL_CHANGE_FLAGS, 0))
 
-    def _deliver(self, channel: _Channel, reply: Reply) -> None:
+    async def _deliver(self, channel: _Channel, reply: Reply) -> None:
         channel.received += 1
         if reply.number:
             channel.replies += 1
             channel.resolve(reply.number, reply)
-        elif reply.error is None:
-            self._dispatch_event(reply.response)
-        else:
+        elif reply.error is not None:
             raise NodeRequestError(reply.error.code, str(reply.error.message))
+        elif (piece := _as_piece(reply)) is not None:
+            await channel.add_piece(piece)
+        else:
+            self._dispatch_event(reply.response)
 
 
 def is_outage(error: ClientError) -> bool:
@@ -394,6 +410,13 @@ def is_outage(error: ClientError) -> bool:
 
 async def _receive(socket: Socket) -> Reply:
     return decode(Reply, await socket.receive(), limit=MAX_MESSAGE_BYTES)
+
+
+def _as_piece(event: Reply) -> ReplyPiece | None:
+    try:
+        return decode(ReplyPiece, bytes(event.response), limit=MAX_MESSAGE_BYTES)
+    except WireError:
+        return None
 
 
 def _unwrap(request: Request[ResponseT], reply: Reply | ClientError) -> ResponseT:
