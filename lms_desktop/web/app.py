@@ -213,6 +213,7 @@ class App:
         except ClientError as error:
             if not _is_unpaired(error):
                 raise
+            await self.screens.clear()  # even if the link then fails
         else:
             self._pairing_link = ""
             self._pairing_error = InvalidInputError(
@@ -230,7 +231,6 @@ class App:
             self._pairing_error = SignInError(error.message, hint=error.hint)
             raise self._pairing_error from error
         self._pairing_link = ""
-        await self.screens.clear()
         await self._storage.write({_DEVICE_KEY: encode(PairedDevice(device.secret))})
         self.emit("paired")
         await self._connect()

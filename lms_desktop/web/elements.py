@@ -96,11 +96,17 @@ def storable(element: Element | None) -> Element | None:
     return element
 
 
-def storable_with_dates(build: Callable[[], Element]) -> Element:
-    """Like `storable`, for an element that may say "tomorrow". Its copy is built with absolute dates."""
+def storable_with_dates(
+    build: Callable[[], Element], build_copy: Callable[[], Element] | None = None
+) -> Element:
+    """Like `storable`, for an element that may say "tomorrow". Its copy is built with absolute dates.
+
+    Args:
+        build_copy: Builds the copy, if that must leave something out.
+    """
     element = build()
     with absolute_dates():
-        element.attrs[STORED_COPY] = build()
+        element.attrs[STORED_COPY] = (build_copy or build)()
     return element
 
 
@@ -145,6 +151,11 @@ def banner(text: str, tone: str = "accent") -> Element | None:
 
 def button(text: str, action: dict[str, object], symbol: str = "", kind: str = "") -> Element:
     return h(f"button.button.{kind}", symbol and icon(symbol), text, type="button", action=action)
+
+
+def jump_button(text: str, target: str, kind: str) -> Element:
+    """Build a button that scrolls to the element whose ID is `target`."""
+    return h(f"button.button.{kind}", text, type="button", data_jump=target)
 
 
 def link_button(text: str, href: str, symbol: str = "", kind: str = "") -> Element:

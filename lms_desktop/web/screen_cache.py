@@ -11,6 +11,8 @@ from typing import Final
 import msgspec
 
 from lms_desktop.client.errors import FileWriteError
+from lms_desktop.i18n import _
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.web.elements import STORED_COPY, Element
 from lms_desktop.web.storage import DeviceStorage
 
@@ -33,6 +35,15 @@ def take_copy(screen: Element) -> Element | None:
     if (copy := _marked(screen)) is not None:
         copy.children[:0] = [child for child in _child_elements(screen) if child.tag == "header"]
     return copy
+
+
+def storable_badges(
+    status: SubmissionStatusRow | None, badges: list[tuple[str, str]]
+) -> list[tuple[str, str]]:
+    """Return the (text, tone) badges for a copy, which does not say that work was graded or returned."""
+    if status is None or (status.released is None and not status.needs_resubmission):
+        return badges
+    return [] if status.submission is None else [(_("Submitted"), "success")]
 
 
 def _marked(element: Element) -> Element | None:

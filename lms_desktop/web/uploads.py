@@ -22,9 +22,11 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.client.concurrency import sleep_unless
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import (
     CannotDecryptError,
     ClientError,
+    FileWriteError,
     InvalidFileError,
     InvalidInputError,
     NodeRequestError,
@@ -322,7 +324,8 @@ class UploadQueue:
             await self._update(upload_id, stage=UploadStage.QUEUED)
             with updating(lambda: self._emit("uploads")):
                 item = await self._send(session, upload_id, replace(upload, queued_ms=queued_ms), delivery)
-        with contextlib.suppress(CannotDecryptError):  # the student's keys have been reset since
+        # The student's keys may have been reset since, and only finishing the upload frees a full device.
+        with contextlib.suppress(CannotDecryptError, FileWriteError):
             await self._keep_arrival(session, upload, item)
         if item.finished or item.state in (ItemState.DURABLE, ItemState.REJECTED, ItemState.DROPPED):
             await self._settle(upload_id, upload, item.code or 0)
@@ -380,7 +383,8 @@ class UploadQueue:
         if stored := await self._storage.read(name):
             return UploadKey(stored, is_used=True)
         item_key = generate_item_key()
-        await self._storage.write({name: item_key})
+        with contextlib.suppress(FileWriteError):  # A full device still sends, but cannot resume.
+            await self._storage.write({name: item_key})
         if await self._load(upload_id) is None:  # Another tab has just finished or deleted the upload.
             await self._storage.write({name: None})
             raise missing_work_error()
@@ -389,6 +393,7 @@ class UploadQueue:
     @contextlib.asynccontextmanager
     async def _prepared(self, session: Session, upload_id: str) -> AsyncIterator[PreparedSubmission]:
         upload = await self._require(upload_id)
+        await _check_assignment(session, upload.assignment)
         with tempfile.TemporaryDirectory(dir=self._folder) as folder:
             for file in await self.files(upload_id):
                 await asyncio.to_thread(Path(folder, file.name).write_bytes, file.data)
@@ -460,6 +465,16 @@ class UploadQueue:
     def _announce(self) -> None:
         self._emit("uploads")
         self._emit("changed")
+
+
+async def _check_assignment(session: Session, assignment: int) -> None:
+    try:
+        await get_assignment(session, assignment)
+    except InvalidInputError as error:  # The app's advice, to wait for this computer to sync, does not apply.
+        raise InvalidInputError(
+            _("This assignment is no longer available."),
+            hint=_("Ask your instructor what to do with your work."),
+        ) from error
 
 
 def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> UploadStatus:

@@ -14,6 +14,7 @@ const language = preferred in catalogues ? preferred : "en";
 const messages = catalogues[language];
 const parts = new Map(); // node -> its loading state
 const lifetimes = new Map(); // node -> AbortController
+const otherTabs = new BroadcastChannel("forms"); // a stale form would overwrite the work that they have saved
 const announced = new WeakMap();
 let status = { state: "connecting" };
 let formActions = Promise.resolve();
@@ -196,6 +197,10 @@ function toast(text, tone = "accent") {
   patch(byId("toast"), text ? [h("p", { class: `banner ${tone}` }, h("span", {}, text), close)] : []);
 }
 
+function fillFields(fields) {
+  for (const [id, value] of Object.entries(fields ?? {})) if (byId(id)) byId(id).value = value;
+}
+
 /** Run a node's action. Those of forms run in order, so that Submit waits for a photo that is being added. */
 async function act(node, values = {}) {
   const control = node.matches("form") ? node.querySelector(".primary") : (node.closest("label") ?? node);
@@ -207,7 +212,8 @@ async function act(node, values = {}) {
   toast("");
   try {
     const effect = (await (node.closest("form") ? (formActions = formActions.then(run, run)) : run())) ?? {};
-    for (const [id, value] of Object.entries(effect.fields ?? {})) if (byId(id)) byId(id).value = value;
+    fillFields(effect.fields);
+    otherTabs.postMessage({ fields: effect.fields, isAction: true });
     if (effect.download) saveFile(...effect.download);
     if (effect.go) location.hash = effect.go;
     toast(effect.message);
@@ -262,8 +268,15 @@ document.addEventListener("drop", (event) => {
 
 document.addEventListener("input", ({ target }) => {
   const { input } = attrsOf(target);
-  if (input) call(input.name, { ...input.args, text: target.value }).catch((error) => toast(describe(error), "danger"));
+  if (!input) return;
+  call(input.name, { ...input.args, text: target.value }).catch((error) => toast(describe(error), "danger"));
+  otherTabs.postMessage({ fields: { [target.id]: target.value } });
 });
+
+otherTabs.onmessage = ({ data }) => {
+  fillFields(data.fields);
+  if (data.isAction) refresh("uploads");
+};
 
 document.addEventListener("keydown", (event) => {
   if (event.key !== "Enter" || event.shiftKey || event.isComposing || event.target.enterKeyHint !== "send") return;

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from lms_desktop.client.courses.extensions import close_assignment
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, FileWriteError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import CommandRef, Session
@@ -34,6 +34,8 @@ SCAN = ChosenFile("scan.bin", random.Random(1).randbytes(2_500_000))
 
 
 class MemoryStorage(dict[str, bytes]):
+    is_full = False
+
     async def read(self, key: str) -> bytes | None:
         await asyncio.sleep(0)
         return self.get(key)
@@ -42,6 +44,8 @@ class MemoryStorage(dict[str, bytes]):
         return sorted(key for key in self if key.startswith(prefix))
 
     async def write(self, changes: Mapping[str, bytes | None]) -> None:
+        if self.is_full and any(changes.values()):
+            raise FileWriteError("The storage is full.")
         for key, value in changes.items():
             if value is None:
                 self.pop(key, None)
@@ -203,6 +207,16 @@ def test_work_is_submitted_once_after_a_lost_reply_and_a_closed_tab(
         async with phone.tab() as app, phone.tab():
             assert await phone.submitted() == [[ChosenFile("essay (2).txt", ESSAY.data), ESSAY]]
             assert len(await app.uploads.arrivals(classroom.assignment)) == 1
+
+    with_phone(classroom, scenario)
+
+
+def test_a_full_device_still_sends_its_work(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await phone.queue_offline(ESSAY)
+        phone.storage.is_full = True
+        async with phone.tab():
+            assert await phone.submitted() == [[ESSAY]]
 
     with_phone(classroom, scenario)
 

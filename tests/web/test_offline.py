@@ -69,7 +69,8 @@ def test_stored_screens_appear_before_python_and_work_is_queued_offline(
             await page.goto(pairing.url)
             await see(page, "New grade")
             await page.goto(f"{gateway.url}/#/assignment/{graded}")
-            await see(page, "A clear trace")
+            await tap(page, "View grade")
+            await expect(page.get_by_text("A clear trace")).to_be_in_viewport()
             await eventually(lambda: find_stored(page, "Describe a reef."))
             assert await find_stored(page, *SECRETS) == []
             await wait_until_cached(page)
@@ -95,16 +96,23 @@ def test_stored_screens_appear_before_python_and_work_is_queued_offline(
             await expect(page.locator("#age")).to_have_text("Offline. Last updated 2 hours ago.")
             await tap(page, "Essay")
             await see(page, "Describe a reef.")
-            await page.get_by_label("Your answer").fill("Coral")
-            await tap(page, "Submit")
+            other_tab = await phone.new_page()
+            await other_tab.goto(page.url)
+            await other_tab.get_by_label("Your answer").fill("Coral")
+            await expect(page.get_by_label("Your answer")).to_have_value("Coral")
+            await tap(other_tab, "Submit")
             await see(page, "It counts from the time that it arrives at school.")
+            await other_tab.close()
             await tap(page, "Cancel and edit")
             await expect(page.get_by_label("Your answer")).to_have_value("Coral")
             await page.get_by_label("Your answer").fill("Coral and fish")
             await tap(page, "Submit")
             await see(page, "It counts from")
             await tap(page, "To do")
+            await expect(page.get_by_role("button", name="1 not sent")).to_be_in_viewport()
             await see(page, "Saved on this device")
+            row = page.get_by_test_id("due").get_by_role("link", name="Essay")
+            assert await row.bounding_box() == position
             await page.goto(f"{gateway.url}/#/assignment/{classroom.assignment}")
             picture = FilePayload(name="image.jpg", mimeType="image/jpeg", buffer=photo("white"))
             await page.get_by_label("Take a photo").set_input_files(picture)
@@ -125,5 +133,28 @@ def test_stored_screens_appear_before_python_and_work_is_queued_offline(
                 return not await find_stored(page, "Describe a reef.", "To do")
 
             await eventually(is_deleted)
+
+    asyncio.run(scenario())
+
+
+def test_expired_copies_are_deleted_without_python_or_a_connection(
+    classroom: Classroom, gateway: GatewayProcess, tmp_path: Path
+) -> None:
+    script = """async () => {
+        const storage = await import("./storage.js");
+        const { readCopy } = await import("./screen-cache.js");
+        const copy = (expires) => new TextEncoder().encode(JSON.stringify({ saved: 0, expires }));
+        const valid = copy(Date.now() + 86_400_000);
+        await storage.write([["screen/new", valid], ["screen/old", copy(Date.now())], ["1/draft/1", valid]]);
+        return [Boolean(await readCopy("new")), Boolean(await readCopy("old")), await storage.names("")];
+    }"""
+
+    async def scenario() -> None:
+        await enable_gateway(classroom.admin, gateway.url)
+        async with open_phone(tmp_path / "profile") as phone:
+            page = await phone.new_page()
+            await page.route("**/blank", lambda route: route.fulfill(body="", content_type="text/html"))
+            await page.goto(f"{gateway.url}/blank")
+            assert await page.evaluate(script) == [True, False, ["1/draft/1"]]
 
     asyncio.run(scenario())

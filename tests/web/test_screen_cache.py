@@ -10,12 +10,15 @@ import pytest
 from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
+from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.gateway.admission import Admission
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_unseen_assignments
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.deadlines import NO_DUE_DATE
+from lms_desktop.school.home_access.settings import AccessSettings, get_access_settings
 from lms_desktop.web import screen_cache
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import Element, card, h, screen, storable
@@ -35,6 +38,7 @@ SECRETS = (
     "Applied",  # the rubric's marks
     "Say why the loop must end",  # an annotation
     "New grade",
+    "Graded",
     "Chickenpox",
     "Bring boots",
     "Field trip",
@@ -167,10 +171,23 @@ async def start_exam(phone: Phone) -> None:
     await open_exam(phone.classroom.instructor, phone.classroom.course, [phone.student])
 
 
-@pytest.mark.parametrize(("end_access", "is_open"), [(revoke, True), (revoke, False), (start_exam, True)])
+async def turn_off(phone: Phone) -> None:
+    admin = phone.classroom.admin
+    (settings,) = await admin.query(get_access_settings)
+    await save_access_settings(admin, AccessSettings(False, settings.url, settings.machine))
+
+
+@pytest.mark.parametrize(
+    ("end_access", "is_open"), [(revoke, True), (revoke, False), (start_exam, True), (turn_off, True)]
+)
 def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
-    classroom: Classroom, end_access: Callable[[Phone], Awaitable[None]], is_open: bool
+    classroom: Classroom,
+    monkeypatch: pytest.MonkeyPatch,
+    end_access: Callable[[Phone], Awaitable[None]],
+    is_open: bool,
 ) -> None:
+    monkeypatch.setattr("lms_desktop.web.app.REFRESH_INTERVAL_S", 3_600)  # It must not take a periodic check.
+
     async def assert_deleted(phone: Phone, app: App) -> None:
         await eventually(lambda: app.status.state in ("refused", "unpaired") and not copies(phone.storage))
         await app.store_screen("#/", h("p", "It was loading meanwhile."))
@@ -190,6 +207,104 @@ def test_losing_access_deletes_the_copies_and_keeps_unsent_work(
             if is_open:
                 await end_access(phone)
             await assert_deleted(phone, app)
+
+    with_phone(classroom, scenario)
+
+
+def test_copies_expire_with_the_pairing(classroom: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await shell.prefetch(app)
+        (device,) = await load_devices(phone.student, phone.student.person.number)
+        copy = msgspec.json.decode(phone.storage["screen/#/"], type=ScreenCopy)
+        assert copy.expires == pytest.approx(device.expires, abs=DAY_MS)
+        monkeypatch.setattr(Admission, "now_ms", lambda _self: device.expires)
+        async with phone.tab() as app:
+            assert app.status.state == "unpaired"
+            assert not copies(phone.storage)
+
+    with_phone(classroom, scenario)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_pairing_with_another_student_deletes_the_copies(classroom: Classroom, is_interrupted: bool) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await shell.prefetch(app)
+        assert "" in copies(phone.storage)
+        await revoke(phone)
+        phone.cut_at = ("ClaimPairing", phone.sent.count("ClaimPairing") + 1) if is_interrupted else None
+        async with phone.tab(await phone.link(1)) as app:
+            assert app.status.state == ("offline" if is_interrupted else "online")
+            assert not copies(phone.storage)
+
+    with_phone(classroom, scenario)
+
+
+def test_a_screen_outside_the_stored_routes_is_not_stored_even_if_it_is_marked(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            assert "Instructions" in await Tab(app).open(f"grade/{classroom.assignment}")
+        assert not copies(phone.storage)
+
+    with_phone(classroom, scenario)
+
+
+def test_returned_work_adds_nothing_to_the_copies_or_above_them(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario(phone: Phone) -> None:
+        graded = await plant_secrets(classroom, tmp_path)
+        version = (await load_assignment_details(phone.student, assignment=graded)).versions[0]
+        await extensions.set_resubmission(
+            classroom.instructor, assignment=graded, student=version.student, submission=version.submission
+        )
+        async with phone.tab() as app:
+            tab = Tab(app)
+            for route in ("", f"course/{classroom.course}", f"assignment/{graded}"):
+                await tab.open(route)
+                await tab.wait_for("Returned")
+                assert "Returned" not in copies(phone.storage)[route].text
+            order = ["View grade", "Instructions", "Resubmit assignment", "asked you to revise", "18 of 20"]
+            assert sorted(order, key=tab.root.text.index) == order
+            await tab.open("grades")
+            text = await tab.follow("18")
+            assert text.index("18 of 20") < text.index("Instructions")
+
+    with_phone(classroom, scenario)
+
+
+def test_a_copy_tells_of_work_that_was_sent_after_it_was_stored(classroom: Classroom) -> None:
+    route = f"assignment/{classroom.assignment}"
+
+    async def open_copy(phone: Phone) -> Tab:
+        phone.is_online = False
+        async with phone.tab() as app:
+            tab = Tab(app)
+            tab.root = copies(phone.storage)[route]
+            await tab.refresh()
+        phone.is_online = True
+        return tab
+
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await Tab(app).open(route)
+            await app.uploads.add(classroom.assignment, "Essay", [ESSAY])
+            await phone.submitted()
+        assert "The school has received your work" in (await open_copy(phone)).root.text
+        async with phone.tab() as app:
+            await Tab(app).open(route)
+        assert "The school has received your work" not in (await open_copy(phone)).root.text
+
+    with_phone(classroom, scenario)
+
+
+def test_a_damaged_pairing_deletes_the_copies(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            await shell.prefetch(app)
+        assert "" in copies(phone.storage)
+        phone.storage["device"] = b"damaged"
+        async with phone.tab():
+            assert not copies(phone.storage)
 
     with_phone(classroom, scenario)
 

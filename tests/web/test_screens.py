@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
-from lms_desktop.client.courses import announcements, course, extensions
+from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.discussions.discussions import list_course_threads
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import inspect_file
@@ -276,6 +276,20 @@ def test_a_typed_answer_is_kept_when_the_assignment_closes(classroom: Classroom)
     with_phone(classroom, scenario)
 
 
+def test_work_that_is_queued_while_its_assignment_is_unpublished_is_kept(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        await phone.queue_offline(ESSAY)
+        row = await course.get_assignment(staff, classroom.assignment)
+        await drafts.unpublish(staff, course=row.course, item_id=row.assignment, content=row.content)
+        async with phone.tab() as app:
+            upload = await failure(app)
+            assert await app.uploads.files(upload.id) == [ESSAY]
+            assert "This assignment is no longer available." in await Tab(app).open("")
+
+    with_phone(classroom, scenario)
+
+
 def test_a_typed_answer_can_be_read_after_the_assignment_changes_to_files(classroom: Classroom) -> None:
     async def scenario(phone: Phone) -> None:
         staff = classroom.instructor
@@ -313,7 +327,8 @@ def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab:
             )
             await tab.open("")
             await tab.wait_for("The assignment had been archived.")
-            assert "Your submission was rejected" in tab.root.text
+            order = ["1 not sent", "1 notice", "Your submission was rejected", "Saved on this device"]
+            assert sorted(order, key=tab.root.text.index) == order
             await tab.press("Clear notice")
             assert "Your submission was rejected" not in await tab.open()
 

@@ -37,6 +37,7 @@ from lms_desktop.web.elements import (
     h,
     icon,
     joined,
+    jump_button,
     link,
     link_button,
     not_found_error,
@@ -49,57 +50,83 @@ from lms_desktop.web.elements import (
     storable_with_dates,
 )
 from lms_desktop.web.rich_text import render_content
+from lms_desktop.web.screen_cache import storable_badges
+from lms_desktop.web.screens.due import format_notice_count
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
 from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.wire import encode
 
 
-async def show(app: App, assignment: int) -> Element:
+async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> Element:
     session = await app.session()
+    known_arrival = max((arrival.time for arrival in await app.uploads.arrivals(assignment)), default=0)
     details, rubric, rejected = await asyncio.gather(
         api.load_assignment_details(session, assignment=assignment),
         _load_rubric(session, assignment),
         list_rejected_submissions(session),
     )
-    course = details.row.course
-    content = details.row.content
-    deadline = details.deadline
+    status = details.deadline.status
     grade = details.grade
-    files = FilesAddress(Origin.ATTACHMENTS, assignment)
     is_quiz = details.row.quiz is not None
-    assessment = grade.content.rubric if grade else None
-    if assessment is None and rubric:
-        assessment = RubricAssessment(rubric)
+    scores = _scores(details, rubric)
+    task = [storable(_instructions(details)), None if grade else storable(scores)]
+    result = [grade_card(grade, session.zone), scores] if grade else []
+    notices = await _list_notices(session, details, rejected)
+    work = (
+        storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
+        if is_quiz
+        else await _work(app, details, known_arrival)
+    )
+    history = None if is_quiz else await _history(app, details)
+    jump = None
+    if is_grade_first:
+        columns = [h("div.stack", result, task), h("div.stack", notices, work, history)]
+    else:  # What is stored comes first, so that it stays in place when the rest arrives.
+        news = h("div.stack", notices, result, history, id="news")
+        columns = [h("div.stack", task), h("div.stack", work, id="work"), news]
+        if grade or notices:
+            label = _("View grade") if grade else format_notice_count(len(notices))
+            jump = jump_button(label, "news", "corner")
+    summary = storable_with_dates(lambda: _summary(details), lambda: _summary(details, is_copy=True))
+    seen = part("assignment.mark_seen", assignment=assignment)
+    return screen(
+        details.row.content.title,
+        h("div.overview", summary, jump),
+        h("div.columns", columns),
+        h("div", seen, hidden=True, id=f"seen{status.released}"),
+        subtitle=status.course_title,
+        back=link("course", details.row.course),
+    )
+
+
+async def show_grade(app: App, assignment: int) -> Element:
+    """Show an assignment with its grade at the top. No stored copy precedes this screen."""
+    return await show(app, assignment, is_grade_first=True)
+
+
+def _instructions(details: api.AssignmentDetails) -> Element:
+    course = details.row.course
+    assignment = details.row.assignment
+    content = details.row.content
+    files = FilesAddress(Origin.ATTACHMENTS, assignment)
     fallback = _("See the attachments.") if content.files else _("No instructions.")
-    instructions = card(
+    return card(
         _("Instructions"),
         render_content(content.text or fallback, course, str(files)),
         content.files is not None and list_files(files, content.files.files),
         h("div.actions", link_button(_("Ask the tutor"), link("tutor", course, assignment), "tutor")),
         id="instructions",
     )
-    scores = rubric_card(assessment) if assessment and (not is_quiz or assessment.adjustment) else None
-    task = (
-        (grade_card(grade, session.zone), scores, storable(instructions))
-        if grade
-        else (storable(instructions), storable(scores))
-    )
-    notices = labels.resubmission_notice, labels.exemption_notice, labels.extension_notice
-    work = (
-        storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
-        if is_quiz
-        else await _work(app, details, rejected)
-    )
-    seen = part("assignment.mark_seen", assignment=assignment)
-    return screen(
-        content.title,
-        storable_with_dates(lambda: _summary(details)),
-        h("div.columns", h("div.stack", task), h("div.stack", [banner(*n(details)) for n in notices], work)),
-        h("div", seen, hidden=True, id=f"seen{deadline.status.released}"),
-        subtitle=deadline.status.course_title,
-        back=link("course", course),
-    )
+
+
+def _scores(details: api.AssignmentDetails, rubric: Rubric | None) -> Element | None:
+    """Build the rubric, with the student's marks once they are released."""
+    assessment = details.grade.content.rubric if details.grade else None
+    if assessment is None and rubric:
+        assessment = RubricAssessment(rubric)
+    is_quiz = details.row.quiz is not None
+    return rubric_card(assessment) if assessment and (not is_quiz or assessment.adjustment) else None
 
 
 async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
@@ -107,11 +134,14 @@ async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
     return await load_rubric(session, course=course, assignment=assignment)
 
 
-def _summary(details: api.AssignmentDetails) -> Element:
+def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Element:
     deadline = details.deadline
     due = format_due(deadline.status.due, deadline.zone, deadline.now) if deadline.status.is_assigned else ""
-    badge = pill(_("Submitted"), "success") if details.pending else pill(*labels.assignment_badge(details))
-    return h("p.summary", badge, joined(due, format_grading(details.row.content)))
+    badges = [(_("Submitted"), "success") if details.pending else labels.assignment_badge(details)]
+    if is_copy:
+        badges = storable_badges(deadline.status, badges)
+    status = h("span.status", (pill(*badge) for badge in badges))
+    return h("p.summary", status, joined(due, format_grading(details.row.content)))
 
 
 async def mark_seen(app: App, *, assignment: str) -> None:
@@ -121,17 +151,31 @@ async def mark_seen(app: App, *, assignment: str) -> None:
     await api.mark_grade_seen(session, assignment=int(assignment))
 
 
-async def _work(app: App, details: api.AssignmentDetails, rejected: Sequence[OutboxItem]) -> Content:
+async def _list_notices(
+    session: Session, details: api.AssignmentDetails, rejected: Sequence[OutboxItem]
+) -> list[Element]:
+    notices = [
+        labels.resubmission_notice(details),
+        labels.exemption_notice(details),
+        labels.extension_notice(details),
+    ]
+    if details.row.quiz is None:
+        rejection = ""
+        for item in rejected:
+            if (
+                not details.pending
+                and await api.get_outbox_assignment(session, item) == details.row.assignment
+            ):
+                rejection = _("Not submitted: {reason}").format(reason=rejection_error(item, ""))
+        notices += [(rejection, "danger"), labels.version_notice(details)]
+    return list(filter(None, (banner(*notice) for notice in notices)))
+
+
+async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) -> Content:
+    """Build the receipt and the form. `details` reflects this device's work up to `known_arrival`."""
     session = await app.session()
-    assignment = details.row.assignment
     current = details.current_version
     content: list[Content] = []
-    for item in rejected:
-        if not details.pending and await api.get_outbox_assignment(session, item) == assignment:
-            content = [
-                banner(_("Not submitted: {reason}").format(reason=rejection_error(item, "")), "danger")
-            ]
-    content.append(banner(*labels.version_notice(details)))
     if details.pending:
         arrival = await load_arrival_receipt(session, item=details.pending[0])
         note = _(
@@ -145,11 +189,28 @@ async def _work(app: App, details: api.AssignmentDetails, rejected: Sequence[Out
     elif current:
         heading = _done_heading(_("Collected") if current.is_collected else _("Submitted"))
         content.append(card("", heading, _current_version(details, current), id="submitted"))
-    content.append(storable_with_dates(lambda: _form(details)))
+    sent = part("assignment.sent_since", "uploads", assignment=details.row.assignment, time=known_arrival)
+    content.append(storable_with_dates(lambda: _form(details), lambda: _form(details, sent)))
     if not details.pending:
         content.append(banner(*labels.late_policy_notice(details)))
-    content.append(rows(_("Submission history"), (_version_row(v, session.zone) for v in details.versions)))
-    if kept := await app.uploads.arrivals(assignment):
+    return content
+
+
+async def sent_since(app: App, *, assignment: str, time: str) -> Element | None:
+    """Tell the reader of a stored copy about work that has left the device since. Needs no connection."""
+    arrivals = [each for each in await app.uploads.arrivals(int(assignment)) if each.time > int(time)]
+    if not arrivals or any(upload.assignment == int(assignment) for upload in await app.uploads.list()):
+        return None
+    text = _("The school has received your work since this page was last updated.")
+    save = button(_("Download receipt"), _save_action(arrivals[-1]), "receipt")
+    return h("div.stack.sent", banner(text, "success"), h("div.actions", save))
+
+
+async def _history(app: App, details: api.AssignmentDetails) -> Content:
+    session = await app.session()
+    versions = (_version_row(version, session.zone) for version in details.versions)
+    content = [rows(_("Submission history"), versions)]
+    if kept := await app.uploads.arrivals(details.row.assignment):
         receipts = (card("", _arrival(session, arrival)) for arrival in kept)
         content.append(disclosure(_("Receipts on this device"), receipts))
     return content
@@ -169,7 +230,7 @@ def _current_version(details: api.AssignmentDetails, version: SubmissionRow) -> 
     )
 
 
-def _form(details: api.AssignmentDetails) -> Element:
+def _form(details: api.AssignmentDetails, sent: Element | None = None) -> Element:
     assignment = details.row.assignment
     content = details.row.content
     current = details.current_version
@@ -189,7 +250,7 @@ def _form(details: api.AssignmentDetails) -> Element:
     else:
         form = part("submission.file_form", "uploads", pdf_name=required_pdf_name(required), **arguments)
     heading = _("Resubmit assignment") if current or details.pending else _("Your submission")
-    return card(heading, bool(hints) and h("p.muted", " ".join(hints)), form, id="form")
+    return card(heading, sent, bool(hints) and h("p.muted", " ".join(hints)), form, id="form")
 
 
 def _version_row(version: SubmissionRow, zone: str) -> Element:

@@ -1,6 +1,7 @@
 """The list of courses, a course's plan, and its pages, files and links."""
 
 import asyncio
+from functools import partial
 
 from lms_desktop.client.courses.course import get_material, list_courses, open_material
 from lms_desktop.client.courses.plan import Plan, PlanItem, count_progress, load_plan
@@ -31,6 +32,7 @@ from lms_desktop.web.elements import (
     storable_with_dates,
 )
 from lms_desktop.web.rich_text import external_link, render_content
+from lms_desktop.web.screen_cache import storable_badges
 from lms_desktop.web.screens import assignment
 from lms_desktop.web.screens.due import list_received
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_or_preview
@@ -54,6 +56,7 @@ async def show(app: App, course: int) -> Element:
     plan, received = await asyncio.gather(load_plan(session, course), list_received(session))
     content = plan.course.content
     done, total = count_progress(plan.items)
+    plan_rows = partial(_plan_rows, plan, received, session.zone)
     shortcuts = (
         link_button(_("Announcements"), link("announcements", course), "comment"),
         link_button(_("Grades"), link("course-grades", course), "grades"),
@@ -63,13 +66,13 @@ async def show(app: App, course: int) -> Element:
         content.title,
         content.description and storable(render_content(content.description, course)),
         storable(h("div.actions", shortcuts)),
-        storable_with_dates(lambda: _plan_rows(plan, received, session.zone)),
+        storable_with_dates(plan_rows, lambda: plan_rows(is_copy=True)),
         subtitle=joined(content.code, format_progress(done, total) if total else ""),
         back=link("courses"),
     )
 
 
-def _plan_rows(plan: Plan, received: set[int | None], zone: str) -> Element:
+def _plan_rows(plan: Plan, received: set[int | None], zone: str, *, is_copy: bool = False) -> Element:
     course = plan.course.course
     labels = PlanLabels(plan, zone, True, plan.next_item(now_ms()))
     groups: list[tuple[Content, list[Element]]] = [(None, [])]
@@ -81,6 +84,8 @@ def _plan_rows(plan: Plan, received: set[int | None], zone: str) -> Element:
         badges = [(_("Submitted"), "success")] if item.record in received else labels.badges(item)
         if item.is_done and not badges:
             badges = [(_("Done"), "success")]
+        if is_copy:
+            badges = storable_badges(item.status, badges)
         text = joined(*labels.details(item))
         colour = course_class(course, plan.course.content.colour)
         pills = [pill(*badge) for badge in badges]

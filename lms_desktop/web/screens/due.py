@@ -36,6 +36,7 @@ from lms_desktop.web.elements import (
     course_class,
     empty,
     h,
+    jump_button,
     link,
     link_button,
     part,
@@ -70,21 +71,23 @@ async def show(app: App) -> Element:
     )
     colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
 
-    def entry(status: SubmissionStatusRow, detail: str, symbol: str, *badges: Content) -> Element:
-        href = link("assignment", status.assignment)
+    def entry(
+        status: SubmissionStatusRow, detail: str, symbol: str, *badges: Content, route: str = "assignment"
+    ) -> Element:
+        href = link(route, status.assignment)
         colour = colours.get(status.course, "")
         return row(
             status.title, f"{status.course_title}\n{detail}".strip(), href, symbol, badges, colour=colour
         )
 
-    def work() -> Element:
+    def work(*, is_copy: bool = False) -> Element:
         groups: dict[str, list[Element]] = {}
         for status in outstanding:
             if status.assignment not in received:
                 due = format_due(status.due, zone, now)
                 if status.reason is DeadlineSource.EXTENSION:
                     due += " " + _("(extended)")
-                badge = _badge(status, now, zone)
+                badge = None if is_copy and status.needs_resubmission else _badge(status, now, zone)
                 groups.setdefault(_period(status.due, now, zone), []).append(
                     entry(status, due, "quiz", badge, pill(_("At school")))
                     if status.assignment in quizzes
@@ -95,7 +98,7 @@ async def show(app: App) -> Element:
         return h("div.stack", content or nothing, data_testid="due")
 
     graded = [
-        entry(status, "", "grades", pill(_("New grade"), "accent"))
+        entry(status, "", "grades", pill(_("New grade"), "accent"), route="grade")
         for status in with_grades
         if status.has_unread_grade
     ]
@@ -104,18 +107,31 @@ async def show(app: App) -> Element:
     count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")
+    problems = [_rejection(notice) for notice in notices], storable(part("shell.unsent", "uploads"))
     return screen(
         _("To do"),
-        bool(news) and h("button.button.corner", count, type="button", data_jump="news"),
-        storable(part("shell.unsent", "uploads")),
-        [_rejection(notice) for notice in notices],
+        bool(news) and jump_button(count, "news", "corner"),
+        storable(part("due.unsent_button", "uploads")),
+        bool(notices) and jump_button(format_notice_count(len(notices)), "news", "corner.danger"),
         h(
             "div.columns",
-            storable_with_dates(work),  # first, so that it stays in place when the rest arrives
-            h("div.stack", rows(_("What's new"), news), earlier, more, id="news"),
+            # It comes first, so that it stays in place when the rest arrives.
+            storable_with_dates(work, lambda: work(is_copy=True)),
+            h("div.stack", problems, rows(_("What's new"), news), earlier, more, id="news"),
         ),
         subtitle=format_full_date(now, zone),
     )
+
+
+def format_notice_count(count: int) -> str:
+    return ngettext("{n} notice", "{n} notices", count).format(n=count)
+
+
+async def unsent_button(app: App) -> Element | None:
+    """Point to the list of work that is only on this device. Needs no connection."""
+    count = len(await app.uploads.list()) + len(await app.selections.load_all())
+    text = ngettext("{n} not sent", "{n} not sent", count).format(n=count)
+    return jump_button(text, "news", "corner.danger") if count else None
 
 
 def _rejection(notice: RejectionNotice) -> Element:

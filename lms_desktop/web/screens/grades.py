@@ -57,7 +57,7 @@ async def show_all(app: App) -> Element:
         )
         score = entry.released is not None and h("strong", own_grades.format_score(entry))
         return row(
-            entry.title, entry.course_title, link("assignment", entry.assignment), "assignment", score, badge
+            entry.title, entry.course_title, link("grade", entry.assignment), "assignment", score, badge
         )
 
     newest = sorted(entries, key=lambda entry: entry.released_at or 0, reverse=True)
@@ -87,7 +87,7 @@ async def show_course(app: App, course: int) -> Element:
     line = book.lines[0]
     entries = []
     for item, category, score, note in explain_items(book, line):
-        href = link("assignment", item.assignment.assignment) if item.assignment else ""
+        href = link("grade", item.assignment.assignment) if item.assignment else ""
         entries.append(row(item.title, joined(category, note), href, "assignment", h("strong", score)))
     total = card(
         _("Course total"),

@@ -38,7 +38,7 @@ ASSIGNMENT_MAX_AGE_S: Final = 3_600
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
     (N_("Courses"), "book", ("courses", "course", "item", "material", "assignment", "version", "file")),
-    (N_("Grades"), "grades", ("grades", "course-grades")),
+    (N_("Grades"), "grades", ("grades", "grade", "course-grades")),
     (N_("Tutor"), "tutor", ("tutor", "conversations", "message")),
     (N_("Account"), "person", ("device",)),
 )
@@ -143,7 +143,7 @@ async def _local_work(app: App, route: str) -> Element | None:
     except ClientError:  # No student has used this browser, or its storage has failed. The status says which.
         return None
     name, _slash, key = route.partition("/")
-    if name == "assignment" and key.isdecimal():
+    if name in ("assignment", "grade") and key.isdecimal():
         work = part("submission.leftovers", "uploads", assignment=key)
         return h("div.stack", work, part("assignment.kept_receipts", assignment=key))
     return part("shell.unsent", "uploads")
@@ -216,6 +216,7 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "announcements": announcements.show_all,
     "announcement": announcements.show,
     "assignment": assignment.show,
+    "grade": assignment.show_grade,
     "version": assignment.show_version,
     "courses": courses.show_all,
     "course": courses.show,
