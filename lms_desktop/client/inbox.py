@@ -3,13 +3,11 @@
 Items never contain grades, feedback or question text, so they are safe to show as desktop notifications.
 """
 
-import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from itertools import chain
 
 from lms_desktop.client.audit.rejections import (
     RejectionNotice,
@@ -19,7 +17,7 @@ from lms_desktop.client.audit.rejections import (
 )
 from lms_desktop.client.cohorts.year_end import is_awaiting_roster
 from lms_desktop.client.courses.announcements import list_recent_announcements
-from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
@@ -27,14 +25,13 @@ from lms_desktop.client.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.discussions.discussions import list_unanswered_threads
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
-from lms_desktop.client.latest_values import read_values
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
-from lms_desktop.client.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC
+from lms_desktop.client.synced_autosaves import TYPED_ANSWER_TOPIC, WORKSPACE_TOPIC, list_quarantined_saves
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
@@ -297,13 +294,10 @@ async def _quarantined_save_items(session: Session) -> list[InboxItem]:
     """Return an item per assignment with a save that arrived after the student's passphrase was reset."""
     if session.person.key == 1:
         return []
-    topics = [
-        QUARANTINE_PREFIX + topic for topic in (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC, AttemptAnswers.TOPIC)
-    ]
-    reads = (read_values(session, topic, 0, author=session.person.number, thorough=False) for topic in topics)
-    values = [received.value for received in chain(*await asyncio.gather(*reads))]
+    topics = (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC, AttemptAnswers.TOPIC)
+    values = await list_quarantined_saves(session, session.person.number, topics)
     items = []
-    for assignment in sorted({value.subject for value in values if value.ciphertext}):
+    for assignment in sorted({value.subject for value in values}):
         with contextlib.suppress(InvalidInputError):  # unpublished since
             row = await get_assignment(session, assignment)
             if row.quiz is None:
@@ -312,7 +306,8 @@ async def _quarantined_save_items(session: Session) -> list[InboxItem]:
                 template = _("Ask your instructor about answers saved with your old passphrase: “{title}”")
             title = template.format(title=row.content.title)
             key = (InboxKind.CONFLICT, QUARANTINE_PREFIX, assignment)
-            items.append(InboxItem(InboxKind.CONFLICT, key, title, session.school, 0, assignment, row.course))
+            subtitle = (await get_course(session, row.course)).content.title
+            items.append(InboxItem(InboxKind.CONFLICT, key, title, subtitle, 0, assignment, row.course))
     return items
 
 

@@ -5,9 +5,11 @@ cannot rewrap one after a passphrase reset. They hand its key to the student in 
 A save that reaches the storage nodes only after the reset is quarantined until the student confirms it.
 """
 
+import asyncio
 import contextlib
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import chain
 from typing import Annotated, Final, Generic, TypeVar
 
 from msgspec import Meta
@@ -15,7 +17,7 @@ from msgspec.structs import astuple
 
 from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
-from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_replicas
+from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value, read_replicas, read_values
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -25,7 +27,7 @@ from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.workspaces.workspaces import MAX_RESTORED_KEYS, RestoredKeys
 from lms_desktop.trust.item_encryption import EncryptionContext, decrypt_item, unwrap_item_key
-from lms_desktop.trust.latest_value import KEEP_TTL_S, MAX_VALUE_BYTES, LatestValue
+from lms_desktop.trust.latest_value import KEEP_TTL_S, MAX_VALUE_BYTES, QUARANTINE_PREFIX, LatestValue
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 
@@ -162,7 +164,7 @@ def unreadable_work_text(session: Session) -> str:
     if session.person.key > 1:
         return _(
             "Work that you saved before your passphrase was reset is kept, but cannot be opened yet. Ask "
-            "your instructor to restore your access, then open it again."
+            "your instructor to sign in and, if asked, restore your access. Then open it again."
         )
     return _("Some of your saved work is damaged and cannot be opened. Tell your instructor.")
 
@@ -213,6 +215,14 @@ async def _load_restored_keys(session: Session, course: int, student: int) -> di
         session, RestoredKeys, course=course, student=student, history=True, skip_locked=True
     )
     return {commitment: key for record in records for commitment, key in record.content.keys}
+
+
+async def list_quarantined_saves(session: Session, student: int, topics: Iterable[str]) -> list[LatestValue]:
+    """Return a student's saves that arrived after their passphrase was reset, and await a decision."""
+    reads = (
+        read_values(session, QUARANTINE_PREFIX + topic, 0, author=student, thorough=False) for topic in topics
+    )
+    return [received.value for received in chain(*await asyncio.gather(*reads)) if received.value.ciphertext]
 
 
 async def find_keys_to_restore(session: Session, course: int, student: int, key: int) -> RestoredKeys | None:

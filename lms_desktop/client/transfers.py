@@ -28,8 +28,8 @@ class TransferMeter:
         self._samples: deque[tuple[float, int]] = deque()
 
     def update(self, done: int, total: int, now: float) -> None:
-        """Record the bytes transferred so far. If they decrease, the estimate starts afresh."""
-        if done < self.done:
+        """Record the bytes transferred so far. After a silence or a decrease, the estimate starts afresh."""
+        if done < self.done or self.is_silent(now):
             self._samples.clear()
         if done != self.done:
             self._advanced_at = now

@@ -39,6 +39,11 @@ def test_silence_is_reported_until_bytes_arrive_again() -> None:
     assert not meter.is_silent(16)
 
 
+def test_an_outage_does_not_count_as_speed() -> None:
+    meter = meter_at(*[200_000] * 5, *[0] * 30, *[10_000] * 4)
+    assert meter.seconds_left(39) == pytest.approx(96)
+
+
 def test_waiting_for_a_turn_is_not_silence() -> None:
     meter = meter_at(*[0] * 15)
     assert meter.describe(15) == "Waiting for the network ..."

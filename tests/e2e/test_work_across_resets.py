@@ -23,7 +23,7 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.latest_values.store import read_snapshot
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.latest_value import LatestValue
-from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.lab import COURSE, Classroom, sign_in
 from tests.e2e.quizzes.test_exams import begin, essay, wait_for_quorum
 from tests.e2e.test_saved_work import Events, erase, open_answer, open_workspace
 from tests.e2e.workspaces.test_workspaces import contents, save
@@ -182,5 +182,25 @@ def test_reset_keeps_unsynced_files_and_reports_no_loss(events: Events) -> None:
         assert {name: (workspace.folder.path / name).read_text() for name in files} == files
         assert (workspace.folder.path / ".git" / "refs").is_dir()
         assert list(student.private_dir.iterdir()) == [workspace.folder.path]
+
+    asyncio.run(run())
+
+
+def test_staff_who_stay_signed_in_restore_a_save_that_arrives_later(events: Events) -> None:
+    async def run() -> None:
+        room = events.room
+        workstation = await strand_saves(events)
+        student = await events.reinvite(room.admin)
+        rewrapper = Rewrapper(room.instructor)
+        await rewrapper.run()
+        await rewrapper.run_if_saves_arrived()
+        await workstation.restart()
+        await eventually(lambda: f"?{WORKSPACE_TOPIC}" in stored_topics(room, room.school.nodes[0]))
+
+        await rewrapper.run_if_saves_arrived()
+
+        assert (await open_workspace(room, student)).quarantined
+        notices = [item for item in await load_inbox(student) if "passphrase" in item.title]
+        assert {item.subtitle for item in notices} == {COURSE.title}
 
     asyncio.run(run())

@@ -35,6 +35,17 @@ _REASONS: Final[dict[int, str]] = {
     Outcome.QUOTA_EXCEEDED: N_("The storage limit had been reached."),
 }
 """For a reader who comes later, and may not be the author. Other outcomes use their own message."""
+_PREVENTS_RESUBMISSION: Final = frozenset(
+    {
+        Outcome.NOT_ENROLLED,
+        Outcome.COURSE_ARCHIVED,
+        Outcome.ASSIGNMENT_ARCHIVED,
+        Outcome.UNKNOWN_ASSIGNMENT,
+        Outcome.ASSIGNMENT_CLOSED,
+        Outcome.NO_ATTEMPTS_LEFT,
+        Outcome.NO_OPEN_ATTEMPT,
+    }
+)
 _HEADINGS: Final = {
     Submission.KIND: N_("Your submission was rejected: “{title}”"),
     ThreadCreate.KIND: N_("Your question was rejected: “{title}”"),
@@ -105,7 +116,9 @@ def _author_notice(group: list[RejectionRow], zone: str) -> RejectionNotice:
     if (others := len(group) - 1) > 0:
         more = ngettext("{n} more like it was rejected.", "{n} more like it were rejected.", others)
         sentences.insert(2, more.format(n=others))
-    if row.kind in _HEADINGS and (title or row.kind == ThreadPost.KIND):
+    if row.is_dismissed:
+        heading = _("Your instructor did not accept your submission: “{title}”").format(title=title)
+    elif row.kind in _HEADINGS and (title or row.kind == ThreadPost.KIND):
         heading = _(_HEADINGS[row.kind]).format(title=title)
     else:
         heading = _("Your change was rejected: “{title}”") if title else _("Your change was rejected")
@@ -127,9 +140,10 @@ def _advise_author(row: RejectionRow) -> str:
     if row.is_dismissed:
         return _("Your instructor has decided not to accept it. Ask them what to do.")
     if row.is_kept:
-        return _(
-            "It counts only if your instructor, who has been told, accepts it. Ask them, or submit again."
-        )
+        kept = _("Your work is kept, and your instructor has been told. It counts only if they accept it.")
+        return kept if row.code in _PREVENTS_RESUBMISSION else kept + " " + _("You can also submit again.")
+    if row.kind == Submission.KIND and row.code in _PREVENTS_RESUBMISSION:
+        return _("The files were not kept. Ask your instructor what to do.")
     if row.kind == Submission.KIND:
         return _("The files were not kept. Submit again, or ask your instructor.")
     if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.

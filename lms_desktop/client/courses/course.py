@@ -392,13 +392,21 @@ async def open_material(session: Session, *, material: int) -> StoredFiles:
     """
     row = await get_material(session, material)
     stored = get_stored_files(session, row.content)
-    is_unread = session.person.role is Role.STUDENT and row.read != row.revision
-    if is_unread and not (await session.status()).is_offline_guest:
-        if row.content.files:  # A page has no blob to download.
-            await stored.chunk_hashes()
-        label = _("Read “{title}”").format(title=row.content.title)
-        await session.send(MaterialRead(material, row.revision), label=label, wait_s=0)
+    if row.content.files and _is_unread(session, row):  # A page has no blob to download.
+        await stored.chunk_hashes()
+    await mark_material_read(session, row)
     return stored
+
+
+async def mark_material_read(session: Session, row: MaterialRow) -> None:
+    """If the user is a student, record that they have read this revision."""
+    if _is_unread(session, row) and not (await session.status()).is_offline_guest:
+        label = _("Read “{title}”").format(title=row.content.title)
+        await session.send(MaterialRead(row.material, row.revision), label=label, wait_s=0)
+
+
+def _is_unread(session: Session, row: MaterialRow) -> bool:
+    return session.person.role is Role.STUDENT and row.read != row.revision
 
 
 async def add_assignment(

@@ -31,12 +31,18 @@ from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
 from lms_desktop.client.records import decrypt_records, group_recipients, prepare_save, save_record
 from lms_desktop.client.session import Session
-from lms_desktop.client.synced_autosaves import find_keys_to_restore
+from lms_desktop.client.synced_autosaves import (
+    TYPED_ANSWER_TOPIC,
+    WORKSPACE_TOPIC,
+    find_keys_to_restore,
+    list_quarantined_saves,
+)
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge, list_erasures
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow, get_staff_key
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.grading import rewrap as school_rewrap
 from lms_desktop.school.grading.rewrap import (
     GroupRewrap,
@@ -65,6 +71,8 @@ from lms_desktop.school.workspaces.workspaces import RestoredKeys
 
 AUTOSAVE_RECHECK_S = 600
 """The computers that hold a re-invited student's autosaves may have been off at the last check."""
+RECENT_RESET_MS = 30 * DAY
+"""For this long, `run_if_saves_arrived` looks for a student's saves. Later ones wait for the recheck."""
 log = logging.getLogger(__name__)
 
 
@@ -96,6 +104,7 @@ class Rewrapper:
         self._disclosed: set[int] = set()  # Record IDs.
         self._approved: set[tuple[int, int, int]] = set()  # (course, student, key)
         self._autosave_checks: dict[tuple[int, int, int], float] = {}  # When the next is due, likewise.
+        self._quarantined: dict[int, set[int]] = {}  # Recently reset student -> hashes of their saves.
         self._running = False
         self._needs_rerun = False
 
@@ -159,6 +168,21 @@ class Rewrapper:
                 await self.run()
                 return
 
+    async def run_if_saves_arrived(self) -> None:
+        """Call `run` if a recently re-invited student has a new quarantined save.
+
+        Call it periodically: saves are not in the log, so no change announces them.
+        """
+        for student, known in tuple(self._quarantined.items()):
+            with suppress(ClientError):  # The next call retries.
+                topics = (WORKSPACE_TOPIC, TYPED_ANSWER_TOPIC)
+                saves = await list_quarantined_saves(self._session, student, topics)
+                hashes = {hash(save.ciphertext) for save in saves}
+                self._quarantined[student] = hashes
+                if hashes - known:
+                    self._autosave_checks.clear()
+                    await self.run()
+
     async def _has_stale_items(self, course: int, student: int) -> bool:
         for key in await self._session.query(get_staff_key, course, student):
             if key.group and await self._session.query(list_items_outside_group, course, student, key.group):
@@ -196,8 +220,11 @@ class Rewrapper:
         by_student = _overrides_by_student(course, override_set)
         reset_since = 0  # Autosaves do not expire, so any reset may have left some.
         rows = await self._session.query(list_stale_students, course, tuple(by_student), reset_since)
+        recently = await self._session.now_ms() - RECENT_RESET_MS
         stale = []
         for row in rows:
+            if row.key > 1 and row.invited > recently:
+                self._quarantined.setdefault(row.student, set())
             earlier = [
                 override for override in by_student.get(row.student, ()) if override.content.key < row.key
             ]

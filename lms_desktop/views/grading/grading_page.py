@@ -407,7 +407,8 @@ class GradingPage(Page):
             await self.quiz.show_submission(version, is_current=version == self._row.current_version)
             return
         if version is None:
-            self._show_no_file(_("No submission"))
+            is_held = self._row is not None and self._row.held is not None
+            self._show_no_file(_("No accepted submission") if is_held else _("No submission"))
             return
         if self._cache.peek(version) is None:  # Never show a submission under another student's name.
             self._show_no_file(_("Loading ..."))

@@ -9,6 +9,7 @@ from PySide6.QtGui import QResizeEvent
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.recordings import recording_of
 from lms_desktop.documents.preview.content import RichText
@@ -52,7 +53,7 @@ class ArticleView(RichTextView):
 
 
 class MaterialPage(FilesPage):
-    """Shows a material and marks it as read. `route.item` is the course ID."""
+    """Shows a material, and marks it as read once it has arrived. `route.item` is the course ID."""
 
     can_project = True
     shortcut_help = (*FilesPage.shortcut_help, *STEP_SHORTCUTS)
@@ -110,7 +111,8 @@ class MaterialPage(FilesPage):
 
     async def open_files(self) -> StoredFiles:
         """Return the material's files."""
-        return await courses_api.open_material(self.session, material=self.route.key)
+        row = await courses_api.get_material(self.session, self.route.key)
+        return get_stored_files(self.session, row.content)
 
     async def load(self) -> None:
         row = await courses_api.get_material(self.session, self.route.key)
@@ -121,6 +123,7 @@ class MaterialPage(FilesPage):
         if row.revision != self._revision:
             await self._show_revision(row)
             self._revision = row.revision
+            await courses_api.mark_material_read(self.session, row)
 
     async def _show_revision(self, row: MaterialRow) -> None:
         content = row.content

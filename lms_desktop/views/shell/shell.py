@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QAction, QHideEvent, QResizeEvent, QShowEvent
@@ -82,6 +83,7 @@ INBOX_WIDTH = 58
 NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
 MAX_BADGE_COUNT = 99
 CHECKPOINT_DELAY_MS = 30_000
+QUARANTINE_POLL_MS = 60_000
 REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an offline machine
 
 
@@ -161,9 +163,8 @@ class Shell(QWidget):
         self._bridge.received.connect(self._on_event)
         self._unsubscribe = session.subscribe(self._bridge.received.emit)
         self._add_shortcuts()
-        self._refresh_timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
-        self._refresh_timer.timeout.connect(self._refresh_if_unlocked)
-        self._refresh_timer.start()
+        self._refresh_timer = self._repeat(self._refresh_if_unlocked, REFRESH_INTERVAL_MS)
+        self._quarantine_timer = self._repeat(self._restore_quarantined_saves, QUARANTINE_POLL_MS)
         self._checkpoint_timer = QTimer(self, singleShot=True, interval=CHECKPOINT_DELAY_MS)
         self._checkpoint_timer.timeout.connect(self.refresh_status)
         self._refresh_debouncer = ReloadTimer(
@@ -171,6 +172,12 @@ class Shell(QWidget):
         )
         self.refresh_navigation()
         self.navigate(Route(NAV_ITEMS[session.person.role][0][0]))
+
+    def _repeat(self, action: Callable[[], None], interval_ms: int) -> QTimer:
+        timer = QTimer(self, interval=interval_ms)
+        timer.timeout.connect(action)
+        timer.start()
+        return timer
 
     def _add_shortcuts(self) -> None:
         shortcut(self, "Alt+Left", self.go_back)
@@ -430,6 +437,10 @@ class Shell(QWidget):
     def _refresh_if_unlocked(self) -> None:
         if not self.session.locked:
             self.refresh_navigation()
+
+    def _restore_quarantined_saves(self) -> None:
+        if not (self.session.locked or self.tasks.is_running("quarantine")):
+            self.tasks.start(self.context.rewrapper.run_if_saves_arrived(), key="quarantine")
 
     def _apply_inbox_changes(self) -> None:
         changes = self._inbox_changes
@@ -770,6 +781,7 @@ class Shell(QWidget):
         self.context.workspaces.stop()
         self._exam.restore_window()
         self._refresh_timer.stop()
+        self._quarantine_timer.stop()
         self._checkpoint_timer.stop()
         self._refresh_debouncer.stop()
         self._notifier.stop()

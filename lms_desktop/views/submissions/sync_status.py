@@ -8,7 +8,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 
 from lms_desktop.client.audit.rejections import list_unrecorded_rejections, load_author_notices
 from lms_desktop.client.files.file_names import summarize_names
@@ -26,7 +26,7 @@ from lms_desktop.school.grading.rewrap import PendingRewrapRow
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import outcome_message
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, EmptyState, clear_layout, hbox, label, restyle, vbox
+from lms_desktop.views.widgets.common import Banner, ElidedLabel, EmptyState, hbox, label, restyle, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.notifications import Notifier
@@ -35,6 +35,7 @@ from lms_desktop.views.widgets.tasks import TaskScope
 
 POLL_INTERVAL_MS = 1000
 MAX_REJECTED_SHOWN = 3
+BAR_STEPS = 1000
 
 STATE_BADGES = {
     ItemState.SAVED: (N_("Saved on this computer"), "warning"),
@@ -356,29 +357,29 @@ def pending_rewrap_text(courses: Sequence[PendingRewrapRow]) -> str:
 
 
 class StageProgress(QWidget):
-    """Shows the three stages of a submission, with a progress bar for each replica and the time left."""
+    """Shows the three stages of a submission, with the current one's progress and time left.
+
+    Its size does not depend on the progress, so that the controls around it stay in place.
+    """
 
     def __init__(self) -> None:
         super().__init__()
         self._icons = [IconLabel("clock", "muted", 18) for _ in STAGES]
         self._texts = [label(_(text)) for text in STAGES]
-        self.bar = QProgressBar()
-        self.bar.setTextVisible(False)
-        self.bar.setAccessibleName(_("Saving on this computer"))
-        self._bars: dict[str, QProgressBar] = {}
-        self._machines = vbox(gap=6, margins=(28, 0, 0, 0))
-        self.time_left = label("", "small")
+        self.bar = QProgressBar(maximum=BAR_STEPS, textVisible=False)
+        self.bar.setAccessibleName(_("Progress"))
+        self.time_left = ElidedLabel("", "small")
+        self.time_left.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self._meter = TransferMeter(time.monotonic())
         self._timer = QTimer(self, interval=POLL_INTERVAL_MS)  # A silent link sends no events.
         self._timer.timeout.connect(self._show_time_left)
         lines = [hbox(icon, text, None, gap=10) for icon, text in zip(self._icons, self._texts, strict=True)]
-        lines[1].addWidget(self.time_left)
-        self.setLayout(vbox(lines[0], self.bar, lines[1], self._machines, *lines[2:], gap=10))
+        self.setLayout(vbox(*lines, vbox(self.bar, self.time_left, gap=4), gap=10))
         self.completed_stages = 0
         self.show_progress(SubmissionProgress(None, 0, 0))
 
     def show_progress(self, progress: SubmissionProgress) -> None:
-        """Update the stage icons and progress bars."""
+        """Update the stage icons and the progress bar."""
         before = self.completed_stages
         self.completed_stages = 0 if progress.state is None else COMPLETED_STAGES[progress.state]
         is_replicated = progress.replicas and all(
@@ -392,16 +393,8 @@ class StageProgress(QWidget):
             is_current = index == self.completed_stages
             icon.set_icon("check-circle" if done else "clock", "success" if done else "muted")
             restyle(text, role="strong" if is_current else "" if done else "muted")
-        self.bar.setVisible(progress.state is None)
-        self.bar.setRange(0, max(progress.total // 1000, 1) if progress.total else 0)
-        self.bar.setValue(progress.done // 1000)
-        if progress.state is None:  # A new submission: clear the previous one's bars.
-            self._bars.clear()
-            clear_layout(self._machines)
-        for replica in progress.replicas:
-            self._bar(replica.name).setValue(round(1000 * replica.done / max(replica.total, 1)))
-            if replica.done >= replica.total:
-                restyle(self._bar(replica.name), tone="success")
+        is_copied = self.completed_stages >= 2
+        self.bar.setValue(BAR_STEPS if is_copied else BAR_STEPS * progress.done // max(progress.total, 1))
         self._measure(progress)
 
     def _measure(self, progress: SubmissionProgress) -> None:
@@ -416,16 +409,5 @@ class StageProgress(QWidget):
         self._show_time_left()
 
     def _show_time_left(self) -> None:
-        self.time_left.setText(self._meter.describe(time.monotonic()) if self._timer.isActive() else "")
-
-    def _bar(self, machine: str) -> QProgressBar:
-        if machine not in self._bars:
-            bar = QProgressBar()
-            bar.setRange(0, 1000)
-            bar.setTextVisible(False)
-            bar.setAccessibleName(_("Copying to {machine}").format(machine=machine))
-            name = label(machine, "small")
-            name.setFixedWidth(110)
-            self._machines.addLayout(hbox(name, bar))
-            self._bars[machine] = bar
-        return self._bars[machine]
+        text = self._meter.describe(time.monotonic()) if self._timer.isActive() else ""
+        self.time_left.set_full_text(text)

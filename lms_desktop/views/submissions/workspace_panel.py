@@ -117,12 +117,12 @@ class WorkspacePanel(QWidget):
             ),
         )
         self._status = label(introduction, "muted", wrap=True)
-        details = button(
+        self._details = button(
             _("Details"),
             "workspace.details",
             on_click=lambda: WorkspaceFilesDialog(page, self.workspace).open(),
         )
-        self._warning = Banner("", "warning", details)
+        self._warning = Banner("", "warning", self._details)
         review = button(_("Review ..."), "workspace.review", on_click=self._review_quarantined)
         self._quarantined = Banner("", "warning", review)
         self._queued = Banner()
@@ -196,6 +196,7 @@ class WorkspacePanel(QWidget):
         self._status.setText(status)
         self._quarantined.set_message(workspace.warning if workspace.quarantined else "", "warning")
         self._warning.set_message(_warning_text(workspace), "warning")
+        self._details.setVisible(workspace.is_open)  # Until then, it has no files to list.
         self._unsubmitted.set_message(_unsubmitted_text(workspace, self._submitted), "warning")
         self._submit.setVisible(is_started and self._can_submit)
         self._code.set_file_names(list(workspace.listing.files))

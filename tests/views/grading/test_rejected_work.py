@@ -50,9 +50,11 @@ def rejected(open_app, tmp_path: Path) -> tuple[Actor, Actor]:
     with suppress(CommandRejectedError):
         mia.run(submit_file(mia.window.session, assignment, work))
     mia.window.shell.navigate(Route("assignment", assignment))
-    mia.wait_for_text("The assignment had closed.")
+    mia.wait_for_text("The assignment had closed. Your work is kept")
+    assert "submit again" not in mia.visible_text().lower()
     open_inbox_item(omar, InboxKind.REJECTED_WORK)
     omar.wait_for_text("Version 1 was rejected")
+    omar.wait_for_text("No accepted submission")
     omar.press("grading.view_held")
     omar.wait_until(lambda: omar.page.file.path == ("lenses.txt",))
     return omar, mia
@@ -79,6 +81,7 @@ def test_staff_dismiss_rejected_work_and_the_student_clears_the_notice(rejected:
     omar.wait_until(lambda: not has_inbox_item(omar, InboxKind.REJECTED_WORK))
     omar.wait_until(lambda: "Version 1 was rejected" not in omar.visible_text())
     mia.wait_for_text("has decided not to accept it")
+    mia.wait_until(lambda: any("did not accept" in item.title for item in mia.window.shell.inbox))
     open_inbox_item(mia, InboxKind.REJECTED)
     mia.press("rejection.ok")
     mia.wait_until(lambda: not has_inbox_item(mia, InboxKind.REJECTED))

@@ -68,12 +68,13 @@ def upload(author: int, done: int) -> OutboxItem:
 def test_slow_download_shows_progress_and_can_be_cancelled_and_retried(
     open_app, run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    teacher: Actor = open_app("A").sign_in("omar")
-    session = teacher.window.session
-    course = run(courses.list_courses(session))[0].course
+    staff = open_app("A").sign_in("omar").window.session
+    student: Actor = open_app("A").sign_in("mia")
+    session = student.window.session
+    course = run(courses.list_courses(staff))[0].course
     path = tmp_path / "notes.txt"
     path.write_text("Read this first.\n" * 1_000)
-    sent = run(courses.add_material(session, course=course, content=Material("Notes"), paths=[path]))
+    sent = run(courses.add_material(staff, course=course, content=Material("Notes"), paths=[path]))
     call = session.link.call
     is_slow = True
 
@@ -84,16 +85,22 @@ def test_slow_download_shows_progress_and_can_be_cancelled_and_retried(
             await asyncio.Event().wait()
         return await call(request, **options)
 
+    async def is_read() -> bool:
+        return (await courses.get_material(session, sent.record_id)).read is not None
+
     monkeypatch.setattr(session.link, "call", slow_call)
-    teacher.window.shell.navigate(Route("material", sent.record_id, "Notes", course))
-    teacher.wait_for_text("Downloading “notes.txt”: 8.5 kB of 17 kB")
-    assert teacher.find("transfer.progress").value() == 500
-    teacher.press("transfer.cancel", settle=False)
-    teacher.wait_for_text("The download was cancelled (notes.txt)")
-    teacher.wait_until(teacher.window.shell.transfers.isHidden)
+    student.window.shell.navigate(Route("material", sent.record_id, "Notes", course))
+    student.wait_for_text("Downloading “notes.txt”: 8.5 kB of 17 kB")
+    assert student.find("transfer.progress").value() == 500
+    student.press("transfer.cancel", settle=False)
+    student.wait_for_text("The download was cancelled (notes.txt)")
+    student.wait_until(student.window.shell.transfers.isHidden)
+    assert not run(session.pending())
+    assert not run(is_read())
     is_slow = False
-    teacher.press("page.retry")
-    assert teacher.page.file.isVisible()
+    student.press("page.retry")
+    assert student.page.file.isVisible()
+    student.wait_until(is_read)
 
 
 def test_upload_of_course_files_shows_time_left_and_silence(open_app, clock: ManualClock) -> None:
@@ -155,8 +162,27 @@ def test_submission_shows_time_left_and_silence(qtbot, clock: ManualClock) -> No
         clock.now = second
         done = second * 100_000
         progress.show_progress(SubmissionProgress(item, done, SIZE, (ReplicaProgress("A", done, SIZE),)))
-    assert progress.time_left.text() == "500 kB of 2.0 MB, about 15 seconds left"
+    assert progress.time_left.full_text == "500 kB of 2.0 MB, about 15 seconds left"
     clock.now += 20
-    qtbot.waitUntil(lambda: "The network is not responding" in progress.time_left.text())
+    qtbot.waitUntil(lambda: "The network is not responding" in progress.time_left.full_text)
     progress.show_progress(SubmissionProgress(item, SIZE, SIZE, (ReplicaProgress("A", SIZE, SIZE),)))
-    assert not progress.time_left.text()
+    assert not progress.time_left.full_text
+
+
+def test_progress_of_a_submission_keeps_its_size(themed_app, qtbot, clock: ManualClock) -> None:
+    """Otherwise Unsubmit moves, or the whole page changes from two columns to one."""
+    progress = sync_status.StageProgress()
+    qtbot.addWidget(progress)
+    progress.show()
+    item = replace(upload(1, 0), state=ItemState.SAVED)
+    replicas = (ReplicaProgress("A", SIZE // 2, SIZE), ReplicaProgress("B", 0, SIZE))
+    sending = SubmissionProgress(item, SIZE // 2, SIZE, replicas)
+    sizes = []
+    for step in (SubmissionProgress(None, 0, SIZE), SubmissionProgress(item, 0, 0), sending, sending):
+        clock.now += 30
+        progress.show_progress(step)
+        progress.layout().activate()
+        sizes.append(progress.sizeHint())
+    assert len({size.height() for size in sizes}) == 1
+    assert len({size.width() for size in sizes[1:]}) == 1  # Before that, another stage is in bold.
+    assert 2 * progress.bar.value() == progress.bar.maximum()

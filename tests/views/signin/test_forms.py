@@ -8,15 +8,13 @@ import pytest
 from PySide6.QtCore import QMimeData, QPointF, Qt, QUrl
 from PySide6.QtGui import QDropEvent, QGuiApplication
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QLabel, QLineEdit, QProgressBar, QWidget
+from PySide6.QtWidgets import QLabel, QLineEdit, QWidget
 
 from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.client.formatting import format_size
 from lms_desktop.client.session import Person, Role
-from lms_desktop.client.submissions.submit import ReplicaProgress, SubmissionProgress
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.signin.welcome import WelcomeView
-from lms_desktop.views.submissions.sync_status import StageProgress
 from lms_desktop.views.widgets.common import Banner, ScrollPage, button, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
@@ -412,16 +410,6 @@ def test_preferences_persist_and_invalid_values_fall_back_to_defaults(tmp_path: 
     (tmp_path / "app.ini").write_text("[General]\nscheme=loud\nidle_minutes=-4\nsize=9000\n")
     other = Preferences(tmp_path)
     assert (other.scheme, other.idle_minutes, other.scale_percent) == ("system", 10, 100)
-
-
-def test_new_submission_clears_previous_replica_progress(show_view) -> None:
-    view = show_view(StageProgress())
-    view.show_progress(
-        SubmissionProgress(None, 0, 0, (ReplicaProgress("A", 9, 9), ReplicaProgress("B", 9, 9)))
-    )
-    assert len(view.findChildren(QProgressBar)) == 3
-    view.show_progress(SubmissionProgress(None, 1, 9))
-    assert [bar for bar in view.findChildren(QProgressBar) if bar.isVisible()] == [view.bar]
 
 
 def test_growing_dialog_keeps_status_and_buttons_on_screen(show_view) -> None:
