@@ -28,7 +28,7 @@ from lms_desktop.protocol.gateway import (
 )
 from lms_desktop.protocol.rpc import HandlerRegistry, Request, ResponseT
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerUpdate
-from lms_desktop.school.audit.rejections import RejectionSeen
+from lms_desktop.school.audit.rejections import RejectionSeen, UnsentWorkReport
 from lms_desktop.school.courses.announcements import AnnouncementSeen
 from lms_desktop.school.courses.assignments import AssignmentSeen, get_assignment
 from lms_desktop.school.courses.courses import get_course
@@ -68,6 +68,7 @@ COMMANDS: Final = frozenset(
         ThreadCreate,
         DeviceRevoke,
         RejectionSeen,
+        UnsentWorkReport,
     )
 )
 MAX_ARGUMENT_BYTES: Final = 256 << 10

@@ -3,7 +3,6 @@
 Grants are purged so that a secret that is found later unlocks nothing.
 """
 
-import time
 from collections.abc import Sequence
 
 from lms_desktop.node.consensus.host import RaftHost
@@ -25,20 +24,33 @@ class AutomaticEraser:
         self._me = me
         self._host = host
         self._proposals = proposals
-        self._next_grant_purge = self._next_content_purge = time.monotonic()
+        self._next_grant_purge = self._next_content_purge = self._now()
+        self._content_interval_s = 0.0
 
     def tick(self) -> None:
         """Propose the purges that are due. Call once a second."""
         host = self._host
         if not host.is_leader:
             return
-        now = time.monotonic()
+        now = self._now()
         if now >= self._next_grant_purge and (grants := self._ended_grants()):
             self._purge(grants, "Ended grants")
             self._next_grant_purge = now + host.timeouts.grant_purge_interval_s
         if now >= self._next_content_purge and (content := scheduled_erasures(host.ledger.db)):
             self._purge(content, "Written before an erasure")
-            self._next_content_purge = now + host.timeouts.content_purge_interval_s
+            self._back_off(now)
+
+    def _now(self) -> float:
+        return self._host.clock.monotonic_ms() / 1000
+
+    def _back_off(self, now: float) -> None:
+        """Whoever was erased can keep sending old content, so the interval doubles until they pause."""
+        shortest = self._host.timeouts.content_purge_interval_s
+        longest = self._host.timeouts.grant_purge_interval_s
+        has_paused = now >= self._next_content_purge + longest
+        doubled = min(2 * self._content_interval_s, longest)
+        self._content_interval_s = shortest if has_paused else max(shortest, doubled)
+        self._next_content_purge = now + self._content_interval_s
 
     def _ended_grants(self) -> list[int]:
         """A purge cannot be undone, so after a jump of the clock only revoked grants count as ended."""

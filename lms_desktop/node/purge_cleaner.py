@@ -95,7 +95,7 @@ class PurgeCleaner:
         """Run one pass. Return True if nothing was left to delete."""
         if not self._db.execute("SELECT 1 FROM erasures").fetchone():
             return True
-        command_ids = erased_command_ids(self._db)
+        command_ids = erased_command_ids(self._db, (item.envelope for item in self._outbox.items.values()))
         for key in command_ids & self._outbox.items.keys():
             self._cancel_item(self._outbox.items[key])
             self.discard(referenced_blobs(self._outbox.items[key].envelope))

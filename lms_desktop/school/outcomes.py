@@ -35,6 +35,7 @@ class Outcome(IntEnum):
     NOT_OWNER = 25
     NOT_IN_COURSE = 26
     WRITTEN_BEFORE_ERASURE = 560
+    NOT_SENT = 561
 
     # Quizzes.
     NOT_A_QUIZ = 450
@@ -222,6 +223,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.WRITTEN_BEFORE_ERASURE: N_(
         "An administrator erased the student's data while this was waiting to sync, so it was erased too."
     ),
+    Outcome.NOT_SENT: N_("The web page could not send it, and gives the reason."),
     Outcome.UNKNOWN_PERSON: N_("User not found."),
     Outcome.PERSON_INACTIVE: N_("This person's account has been deactivated."),
     Outcome.WRONG_ROLE: N_("This person does not have the required role."),

@@ -21,6 +21,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.client.audit.rejections import report_unsent_work
 from lms_desktop.client.concurrency import sleep_unless
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import (
@@ -284,12 +285,12 @@ class UploadQueue:
             try:
                 await self._deliver(session, upload_id, delivery)
             except (InvalidFileError, InvalidInputError) as error:
-                await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+                await self._fail(session, upload_id, error)
             except NodeRequestError as error:
                 if error.code not in (Refusal.QUOTA, "rejected"):
                     raise
                 # Retries would spend the quota as fast as it refills.
-                await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+                await self._fail(session, upload_id, error)
         except Exception as error:
             is_expected = isinstance(error, ClientError)
             log.warning("an upload failed: %s", error, exc_info=not is_expected)
@@ -300,12 +301,17 @@ class UploadQueue:
             delivery.meter = None
             self._emit("uploads")
 
+    async def _fail(self, session: Session, upload_id: str, error: ClientError) -> None:
+        """Stop sending work that the ledger has not seen. Without a connection, it stays queued instead."""
+        if (upload := await self._load(upload_id)) is not None:
+            await report_unsent_work(session, upload.assignment, await _queue_time(session, upload))
+            await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+
     async def _deliver(self, session: Session, upload_id: str, delivery: _Delivery) -> None:
         upload = await self._require(upload_id)
         if upload.stage is UploadStage.FAILED:  # in another tab
             return
-        # Only the upload's age is taken from the device, whose clock may be wrong.
-        queued_ms = max(0, await session.now_ms() - max(0, _now_ms() - upload.queued_ms))
+        queued_ms = await _queue_time(session, upload)
         # Ask this first. Afterwards, the newer version could be this upload, just sent by another tab.
         is_superseded = await has_submitted_since(session, upload.assignment, queued_ms)
         key = session.person.number, upload.client_session, 0
@@ -317,9 +323,11 @@ class UploadQueue:
             await self._settle(upload_id, upload, result.code)
             return
         if item is None and (is_superseded or await self._is_newer_waiting(session, upload, queued_ms)):
-            raise InvalidInputError(
+            error = InvalidInputError(
                 _("You have submitted a newer version since."), hint=_("Try again only to replace it.")
             )
+            await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
+            return
         if item is None:
             await self._update(upload_id, stage=UploadStage.QUEUED)
             with updating(lambda: self._emit("uploads")):
@@ -361,6 +369,7 @@ class UploadQueue:
             if prepared.rejected:
                 raise prepared.rejected[0]
             report(0, prepared.size)
+            stamp = await self._storage.read(f"{await self._owner()}file/{upload_id}/stamp")
             pending = PendingUpload(
                 upload.assignment,
                 upload.title,
@@ -368,13 +377,12 @@ class UploadQueue:
                 prepared.files,
                 upload.client_session,
                 upload.queued_ms,
+                erasure_stamp=int(stamp or 0),
             )
-            stamp = await self._storage.read(f"{await self._owner()}file/{upload_id}/stamp")
             return await resume_upload(
                 session,
                 upload=pending,
                 key=await self._key(upload_id),
-                erasure_stamp=int(stamp or 0),
                 on_progress=lambda sent: report(sent.done, sent.total),
             )
 
@@ -494,6 +502,11 @@ def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> Uplo
         progress=meter.describe(now),
         error=upload.error or delivery.error,
     )
+
+
+async def _queue_time(session: Session, upload: StoredUpload) -> int:
+    """Return cluster time. Only the upload's age is taken from the device, whose clock may be wrong."""
+    return max(0, await session.now_ms() - max(0, _now_ms() - upload.queued_ms))
 
 
 def _new_client_session() -> bytes:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Checkpoint, Purge
-from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss
+from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss, UnsentWorkReport
 from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.courses.announcements import (
     Announcement,
@@ -221,6 +221,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     SubmissionAccept: STAFF_OF_THE_STUDENT,
     SubmissionDismiss: STAFF_OF_THE_STUDENT,
     RejectionSeen: STUDENT,
+    UnsentWorkReport: STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
     RegradeWindowSet: STAFF,
     OwnRecordSave: STUDENT,
@@ -406,6 +407,7 @@ def _build_scenario() -> Scenario:
         SubmissionAccept(closed, held),
         SubmissionDismiss(rejected),
         RejectionSeen(rejected),
+        UnsentWorkReport(assignment, START),
         save_mark,
         RegradeWindowSet(assignment, START + DAY),
         OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),

@@ -8,6 +8,8 @@ import pytest
 
 from lms_desktop.cli import verify
 from lms_desktop.client.audit.erasure import erase
+from lms_desktop.client.audit.rejections import load_author_notices, load_staff_notices
+from lms_desktop.client.courses.course import archive_assignment
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
@@ -159,5 +161,27 @@ def test_work_queued_before_an_erasure_is_stored_only_if_it_is_submitted_anew(cl
             assert await classroom.instructor.query(list_assignment_submissions, classroom.assignment) == []
             await app.uploads.retry(upload.id)
             assert await phone.submitted() == [[ESSAY]]
+
+    with_phone(classroom, scenario)
+
+
+def test_work_that_cannot_leave_the_device_is_reported_at_school(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        await phone.queue_offline(ESSAY)
+        await archive_assignment(staff, assignment=classroom.assignment)
+        async with phone.tab() as app:
+            upload = await failure(app)
+            (own,) = await eventually(lambda: load_author_notices(phone.student))
+            assert "had been archived" in own.text
+            assert "stayed on your device" in own.text
+            (notice,) = await load_staff_notices(staff)
+            assert "student's device" in notice.text
+
+            await archive_assignment(staff, assignment=classroom.assignment, archived=False)
+            await app.uploads.retry(upload.id)
+            assert await phone.submitted() == [[ESSAY]]
+            assert await load_author_notices(phone.student) == []
+            assert await load_staff_notices(staff) == []
 
     with_phone(classroom, scenario)

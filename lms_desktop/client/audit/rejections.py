@@ -8,7 +8,13 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.audit import rejections
-from lms_desktop.school.audit.rejections import RejectionRow, RejectionSeen, SubmissionDismiss
+from lms_desktop.school.audit.rejections import (
+    WORK_KINDS,
+    RejectionRow,
+    RejectionSeen,
+    SubmissionDismiss,
+    UnsentWorkReport,
+)
 from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
 from lms_desktop.school.outcomes import Outcome, outcome_message
@@ -48,6 +54,7 @@ _PREVENTS_RESUBMISSION: Final = frozenset(
 )
 _HEADINGS: Final = {
     Submission.KIND: N_("Your submission was rejected: “{title}”"),
+    UnsentWorkReport.KIND: N_("Your submission was rejected: “{title}”"),
     ThreadCreate.KIND: N_("Your question was rejected: “{title}”"),
     ThreadPost.KIND: N_("Your reply in a discussion was rejected"),
     OwnRecordSave.KIND: N_("Your saved work or request was rejected: “{title}”"),
@@ -68,8 +75,8 @@ class RejectionNotice:
 
     @property
     def is_for_submission(self) -> bool:
-        """Whether the rejected command is a submission."""
-        return self.row.kind == Submission.KIND
+        """Whether it is about a submission."""
+        return self.row.kind in WORK_KINDS
 
 
 def describe_reason(code: int) -> str:
@@ -144,6 +151,10 @@ def _advise_author(row: RejectionRow) -> str:
         return kept if row.code in _PREVENTS_RESUBMISSION else kept + " " + _("You can also submit again.")
     if row.kind == Submission.KIND and row.code in _PREVENTS_RESUBMISSION:
         return _("The files were not kept. Ask your instructor what to do.")
+    if row.kind == UnsentWorkReport.KIND:
+        return _(
+            "The files stayed on your device. Try again there, or ask your instructor, who has been told."
+        )
     if row.kind == Submission.KIND:
         return _("The files were not kept. Submit again, or ask your instructor.")
     if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.
@@ -164,11 +175,22 @@ async def load_staff_notices(session: Session) -> list[RejectionNotice]:
 
 
 def _advise_staff(row: RejectionRow) -> str:
+    if row.kind == UnsentWorkReport.KIND:
+        return _("The files stayed on the student's device. Ask the student to submit again.")
     if not row.is_kept:
         return _("The files were not kept. Ask the student to submit again.")
     if not row.assignment:
         return _("To open or accept it, publish the assignment again.")
     return _("Open it on the grading page, and accept or dismiss it.")
+
+
+async def report_unsent_work(session: Session, assignment: int, queued_ms: int) -> None:
+    """Tell the student's other computers and their staff that work cannot leave this device.
+
+    It does nothing before rules version 2. `queued_ms` is in cluster time.
+    """
+    if session.supports(UnsentWorkReport):
+        await session.send(UnsentWorkReport(assignment, queued_ms), label=_("Report unsent work"), wait_s=0)
 
 
 async def clear_notice(session: Session, rejection: int) -> WriteResult:

@@ -39,7 +39,7 @@ from lms_desktop.client.synced_autosaves import (
 )
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.audit.audit import Purge, list_erasures
+from lms_desktop.school.audit.audit import Purge, list_erasures, list_last_erasures
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow, get_staff_key
 from lms_desktop.school.deadlines import DAY
@@ -195,12 +195,19 @@ class Rewrapper:
         An active override is first rewritten without its reasons, and is kept if that is rejected.
         """
         erased = {row.person: row.position for row in await self._session.query(list_erasures)}
+        marks = {row.person: row.mark for row in await self._session.query(list_last_erasures, tuple(erased))}
+
+        def predates_erasure(override: DecryptedOverride) -> bool:
+            student = override.content.student
+            was_waiting = override.row.erasure_stamp < marks.get(student, 0)
+            return was_waiting or override.row.position < erased.get(student, 0)
+
         override_set = await load_overrides(self._session)
         old = [
             override
             for override in override_set.history
             if override.row.course in taught
-            and override.row.position < erased.get(override.content.student, 0)
+            and predates_erasure(override)
             and override.row.override not in self._erased
             and (
                 override_set.effective[override.target] is not override

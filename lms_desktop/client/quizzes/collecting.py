@@ -112,13 +112,14 @@ async def load_attempt_histories(
     extra = await load_extra_time(session, quiz.course)
     submissions = defaultdict(list)
     for submission in await session.query(list_assignment_submissions, quiz.assignment):
-        submissions[submission.attempt].append(submission)
+        submissions[submission.student, submission.attempt].append(submission)  # A rejected one can name any.
     matched = await match_autosaves(session, list(chain(*submissions.values())), saves)
 
     async def load(row: AttemptRow) -> AttemptHistory:
         deadline = row.deadline(extra.get(row.student, 0))
         cutoff = None if deadline is None else deadline + grace_ms
-        versions = _VersionList(row, submissions[row.attempt], saves.get(row.attempt, []), cutoff, now)
+        submitted = submissions[row.student, row.attempt]
+        versions = _VersionList(row, submitted, saves.get(row.attempt, []), cutoff, now)
         error = await versions.add_submissions(session, matched)
         versions.add_autosaves()
         await versions.add_rejected(session)

@@ -46,6 +46,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.submissions.submissions import Submission, SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.item_encryption import FileKey, generate_item_key, unwrap_item_key
@@ -168,6 +169,7 @@ class PendingUpload(Record):
     Attributes:
         queued_ms: When the student pressed Submit, in Unix milliseconds.
         missing_file: The name of a selected file that no longer exists, or empty.
+        erasure_stamp: From when the student pressed Submit, so that a later erasure covers the work.
     """
 
     assignment: int
@@ -177,6 +179,7 @@ class PendingUpload(Record):
     client_session: bytes
     queued_ms: int
     missing_file: str = ""
+    erasure_stamp: ErasureStamp = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -420,7 +423,6 @@ async def resume_upload(
     *,
     upload: PendingUpload,
     key: UploadKey | None = None,
-    erasure_stamp: int | None = None,
     on_progress: Callable[[SubmissionProgress], None] | None = None,
 ) -> OutboxItem:
     """Resume an interrupted submission.
@@ -428,14 +430,11 @@ async def resume_upload(
     Reusing its client session makes this idempotent: if the node already saved the submission, the existing
     outbox item is returned.
 
-    Args:
-        erasure_stamp: For work that was queued earlier (see `Session.erasure_stamp`).
-
     Raises:
         InvalidFileError: A file is missing or has changed. The upload is discarded.
     """
     try:
-        return await _encrypt_and_queue(session, upload, on_progress, key, erasure_stamp)
+        return await _encrypt_and_queue(session, upload, on_progress, key)
     except InvalidFileError:  # Cannot be resumed, so report it only once.
         await discard_upload(session, upload=upload)
         raise
@@ -580,7 +579,10 @@ async def _record_upload(
     versions = await session.query(list_submission_versions, assignment, session.person.number, ())
     queued_ms = max([await session.now_ms(), *(_plausible_queue_time(row) + 1 for row in versions)])
     title = (await get_assignment(session, assignment)).content.title
-    upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
+    stamp = await session.erasure_stamp()
+    upload = PendingUpload(
+        assignment, title, note, prepared.files, client_session, queued_ms, erasure_stamp=stamp
+    )
     autosaves = session.local_autosaves
     earlier = await autosaves.load_all(_UPLOAD_KEY_PREFIX, PendingUpload)
     with contextlib.suppress(FileWriteError, InvalidInputError):
@@ -596,7 +598,6 @@ async def _encrypt_and_queue(
     upload: PendingUpload,
     on_progress: Callable[[SubmissionProgress], None] | None,
     key: UploadKey | None = None,
-    erasure_stamp: int | None = None,
 ) -> OutboxItem:
     assignment = upload.assignment
     keys = session.keys
@@ -608,8 +609,7 @@ async def _encrypt_and_queue(
     files = tuple(entry.file for entry in upload.files)
     nonce = await find_claim_nonce(session, files) or generate_file_nonce()
     staff = await decryptor.staff_recipient(row.course, session.person.number)
-    if erasure_stamp is not None:
-        staff = dataclasses.replace(staff, erasure_stamp=erasure_stamp)
+    staff = dataclasses.replace(staff, erasure_stamp=upload.erasure_stamp)
     node = await session.link.hello()
     replaces = await _find_replaced(session, assignment, is_remote=node.remote)
     if node.machine is None:

@@ -26,6 +26,7 @@ from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.audit.rejections import is_recorded_rejection
 from lms_desktop.school.home_access.devices import DeviceGrant
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, PrincipalKind, is_erasable
 from lms_desktop.school.schema import Trait, without_content
@@ -189,16 +190,23 @@ def erasure_flags(db: sqlite3.Connection, lo: int, hi: int) -> dict[int, bool]:
     return {index: index in erased for index in range(lo, min(hi, applied + 1))}
 
 
-def erased_command_ids(db: sqlite3.Connection) -> set[CommandKey]:
-    """Return (author, client session, sequence number) of every erased command."""
+def erased_command_ids(db: sqlite3.Connection, waiting: Iterable[Envelope]) -> set[CommandKey]:
+    """Return (author, client session, sequence number) of every erased command that consumed its ID.
+
+    A former key consumes no ID and can name any. Its commands are recognised among `waiting` by their hashes.
+    """
     rows = db.execute(
         "SELECT l.author, l.client_session, v.seq FROM ledger_outcomes v"
         " JOIN ledger_client_sessions l ON l.number = v.client_session"
         " WHERE v.idx IN (SELECT position FROM school_erased)"
-        " UNION SELECT author, client_session, seq FROM school_rejections"  # a former key consumes no ID
-        " WHERE position IN (SELECT position FROM school_erased)"
     )
-    return {(author, bytes(client_session), seq) for author, client_session, seq in rows}
+    keys = {(author, bytes(client_session), seq) for author, client_session, seq in rows}
+    sql = (
+        "SELECT envelope FROM ledger_outcomes WHERE code = ? AND idx IN (SELECT position FROM school_erased)"
+    )
+    hashes = {digest for (digest,) in db.execute(sql, (int(Outcome.BAD_SIGNATURE),))}
+    copies = (envelope for envelope in waiting if hashes and envelope_hash(envelope.raw) in hashes)
+    return keys | {(envelope.author, envelope.client_session, envelope.seq) for envelope in copies}
 
 
 def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:

@@ -191,7 +191,7 @@ class LedgerView:
         if submission is None or not self.is_signed_by_any_key(envelope):
             return False
         context = self._dry_run_context(_DRY_RUN_INDEX, envelope, None, now)
-        result = rules.rejection_result(context, envelope.kind, Outcome.INVALID)
+        result = rules.rejection_result(context, envelope.kind, Outcome.BAD_SIGNATURE)
         is_repeat = self._is_repeat(context)
         with rules.rolled_back(self._db):
             record_rejection(self._db, envelope.kind, envelope.body, context, result, is_repeat=is_repeat)

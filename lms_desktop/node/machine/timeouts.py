@@ -115,7 +115,7 @@ class Timeouts:
     pairing_timeout_s: float = 6.0
     """How long pairing waits for the gateway's node to answer, and for a grant to commit."""
     content_purge_interval_s: float = 5.0
-    """The least time between purges of content that arrived after its person's erasure."""
+    """The least time between purges of content that arrived after its person's erasure. It then doubles."""
     grant_purge_interval_s: float = 900.0
     """The minimum interval between a leader's purges of ended grants."""
 

@@ -21,14 +21,16 @@ from lms_desktop.school import registry  # noqa: F401  # registers every kind of
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
+from lms_desktop.school.submissions.submissions import Submission
 
 
 def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKey], bool]) -> None:
     """Prepare a closed outbox for a new epoch whose ledger may lack previously accepted commands.
 
     Epoch-independent items are queued again; the ledger deduplicates those that it still has. Of the others,
-    pending items are rejected so that their authors are told, and accepted ones are deleted. Receipts move to
-    the earlier-epoch table. A corrupt outbox is left for `Outbox.open`.
+    pending items are rejected so that their authors are told, and accepted ones are deleted. A rejected
+    submission is queued again too, because the ledger may have lost its notice and its files. Receipts move
+    to the earlier-epoch table. A corrupt outbox is left for `Outbox.open`.
 
     Args:
         archive: The folder that receives an unmodified copy.
@@ -64,14 +66,22 @@ def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKe
                     " WHERE (author, client_session, seq) = (?, ?, ?)",
                     (*rejection, *item.key),
                 )
-        db.execute(
+        requeue = (
             "UPDATE outbox_items SET state = ?, code = NULL, position = NULL, timestamp = NULL,"
-            " finished_ms = NULL WHERE code = 0",
-            (ItemState.SAVED,),
+            " finished_ms = NULL WHERE"
+        )
+        db.execute(f"{requeue} code = 0", (ItemState.SAVED,))
+        db.executemany(
+            f"{requeue} (author, client_session, seq) = (?, ?, ?)",
+            [(ItemState.SAVED, *item.key) for item in items if _is_rejected_submission(item)],
         )
         db.execute("INSERT OR REPLACE INTO outbox_earlier_receipts SELECT * FROM outbox_receipts")
         db.execute("DELETE FROM outbox_receipts")
         db.execute("COMMIT")
+
+
+def _is_rejected_submission(item: Item) -> bool:
+    return item.envelope.kind == Submission.KIND and item.code not in (None, 0, Outcome.STALE_EPOCH)
 
 
 def find_stale_items(items: Iterable[Item], has_outcome: Callable[[CommandKey], bool]) -> set[CommandKey]:

@@ -9,7 +9,10 @@ from typing import Final
 from msgspec.structs import astuple, replace
 
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.courses import require_staff_for_student, teaches_student_sql
+from lms_desktop.school.courses.courses import (
+    require_staff_for_student,
+    teaches_student_sql,
+)
 from lms_desktop.school.courses.drafts import find_assignment
 from lms_desktop.school.encrypted_items import EncryptedItem
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
@@ -29,13 +32,15 @@ from lms_desktop.school.rules import (
     insert,
     is_erasable,
     register_tables,
+    require,
     require_row,
     rule,
     select_int,
 )
-from lms_desktop.school.schema import Command, Database, Number, Trait
+from lms_desktop.school.schema import Command, Database, Number, Timestamp, Trait
 from lms_desktop.school.submissions.rejected_work import keep_rejected_submission
-from lms_desktop.school.submissions.submissions import Submission
+from lms_desktop.school.submissions.submission_status import supersedes_rejected_sql
+from lms_desktop.school.submissions.submissions import Submission, require_listed_assignment
 
 MAX_REJECTION_ROWS: Final = 1_000
 
@@ -51,12 +56,28 @@ class RejectionSeen(Command):
 class SubmissionDismiss(Command):
     """Decline a rejected submission, and its student's earlier ones to the same assignment (their staff).
 
+    One that has no files, or that an old key signed, says nothing about earlier files, which stay undecided.
     Files that were kept stay in the history that staff see.
     """
 
     TRAITS = Trait.RESTORABLE
 
     submission: Number
+
+
+class UnsentWorkReport(Command):
+    """Say that work which was queued on a device cannot be sent, and stays there (students).
+
+    It is recorded like a rejected submission whose files were not kept.
+
+    Attributes:
+        queued_at: When the student submitted.
+    """
+
+    TRAITS = Trait.RESENT
+
+    assignment: Number
+    queued_at: Timestamp
 
 
 register_tables(f"""
@@ -107,29 +128,39 @@ def record_rejection(
     ):
         code = Outcome.WRITTEN_BEFORE_ERASURE
         schedule_erasure(db, ctx.index)
-    earlier = select_int(db, "SELECT count(*) FROM school_rejections WHERE rejection = ?", (ctx.record_id,))
-    is_reported = not (is_repeat or earlier or Trait.BOOKKEEPING in command.TRAITS)
-    assignment = _named_id(command, "assignment")
-    course, current = find_assignment(db, assignment) or (_named_id(command, "course"), 0)
-    insert(
-        db,
-        "school_rejections",
-        rejection=ctx.record_id,
-        kind=kind,
-        code=int(code),
-        course=course,
-        assignment=assignment,
-        student=student,
-        queued_at=command.queued_at if isinstance(command, Submission) else None,
-        is_reported=is_reported,
-        **ctx.origin,
-    )
+    if result.code == Outcome.BAD_SIGNATURE:  # It uses no ID, so every computer that has it delivers it.
+        sql = "SELECT count(*) FROM school_rejections WHERE rejection = ?"
+        is_repeat = is_repeat or bool(select_int(db, sql, (ctx.record_id,)))
+    is_reported = not (is_repeat or Trait.BOOKKEEPING in command.TRAITS)
+    course, current = _insert_rejection(db, command, ctx, code, student, is_reported=is_reported)
     if not is_reported:
         return result
     if isinstance(command, Submission) and code != Outcome.WRITTEN_BEFORE_ERASURE:
         keep_rejected_submission(db, command, ctx, int(code))
     changes = result.changes | Changes.SUBMISSIONS | Changes.PROGRESS
     return replace(result, changes=changes, scope=(course or None, current or None, student or ctx.author))
+
+
+def _insert_rejection(
+    db: Database, command: Command, ctx: CommandContext, code: int, student: int, *, is_reported: bool
+) -> tuple[int, int]:
+    """Add the row. Return the command's course and the current ID of its assignment, each of them or 0."""
+    assignment = _named_id(command, "assignment")
+    course, current = find_assignment(db, assignment) or (_named_id(command, "course"), 0)
+    insert(
+        db,
+        "school_rejections",
+        rejection=ctx.record_id,
+        kind=command.KIND,
+        code=int(code),
+        course=course,
+        assignment=assignment,
+        student=student,
+        queued_at=command.queued_at if isinstance(command, Submission | UnsentWorkReport) else None,
+        is_reported=is_reported,
+        **ctx.origin,
+    )
+    return course, current
 
 
 def _recordable_command(db: Database, kind: int, body: bytes, code: int) -> Command | None:
@@ -145,8 +176,9 @@ def _recordable_command(db: Database, kind: int, body: bytes, code: int) -> Comm
 
 
 def _named_id(command: Command, *fields: str) -> int:
-    """Return the ID in the first of these fields that the command has and uses, or 0."""
-    return next(filter(None, (getattr(command, field, None) for field in fields)), 0)
+    """Return the first ID in these fields, or 0. In some commands they hold content, such as a key."""
+    values = (getattr(command, field, None) for field in fields)
+    return next((value for value in values if isinstance(value, int) and value), 0)
 
 
 def _predates_erasure(db: Database, command: Command, student: int) -> bool:
@@ -183,11 +215,12 @@ def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandCont
     sql = """
         SELECT kind, code, course, assignment, position FROM school_rejections
         WHERE rejection = ? AND author = ? AND is_reported"""
-    row = require_row(db, Outcome.NOT_OWNER, sql, (command.rejection, ctx.author))
+    rows = db.execute(sql, (command.rejection, ctx.author)).fetchall()  # An old key can repeat an ID.
+    require(rows, Outcome.NOT_OWNER)
     sql = """
         UPDATE school_rejections SET is_seen = 1
         WHERE author = ? AND (kind, code, course, assignment) = (?, ?, ?, ?) AND position <= ?"""
-    db.execute(sql, (ctx.author, *row))
+    db.executemany(sql, [(ctx.author, *row) for row in rows])
     return RuleResult((command.rejection,), Changes.PROGRESS, audited=False, student=ctx.author)
 
 
@@ -201,18 +234,21 @@ def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandCont
 def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: CommandContext) -> RuleResult:
     """Dismiss the work, even in an archived course. The student's notice appears again, to say so."""
     sql = f"""
-        SELECT course, assignment, student, position FROM school_rejections j
+        SELECT course, assignment, student, position, {_IS_KEPT} AND code <> {Outcome.BAD_SIGNATURE:d}
+        FROM school_rejections j
         WHERE rejection = ? AND {_IS_STUDENT_WORK} AND {_IS_UNACCEPTED} AND NOT is_dismissed"""
-    course, assignment, student, position = require_row(
+    course, assignment, student, position, covers_earlier_files = require_row(
         db, Outcome.UNKNOWN_SUBMISSION, sql, (command.submission,)
     )
     require_staff_for_student(db, course, student, ctx)
     sql = f"""
         UPDATE school_rejections AS j SET is_dismissed = 1, is_seen = 0
-        WHERE student = ? AND assignment = ? AND position <= ?
+        WHERE student = :student AND assignment = :assignment AND position <= :position
+            AND (position = :position OR :covers OR NOT {_IS_KEPT})
             AND {_IS_STUDENT_WORK} AND {_IS_UNACCEPTED} AND NOT is_dismissed
         RETURNING rejection"""
-    dismissed = db.execute(sql, (student, assignment, position)).fetchall()
+    values = {"student": student, "assignment": assignment, "position": position}
+    dismissed = db.execute(sql, {**values, "covers": covers_earlier_files}).fetchall()
     db.executemany("UPDATE school_submissions SET held = 0 WHERE submission = ? AND rejection", dismissed)
     return RuleResult(
         (command.submission,),
@@ -221,6 +257,36 @@ def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: Com
         person=student,
         student=student,
     )
+
+
+@rule(
+    UnsentWorkReport,
+    562,
+    N_("{who} tried to report work that could not be sent."),
+    N_("{who} could not send work in “{course}” from the web page."),
+    since=2,
+)
+def _apply_unsent_work_report(db: Database, command: UnsentWorkReport, ctx: CommandContext) -> RuleResult:
+    course, _current = find_assignment(db, command.assignment) or (0, 0)
+    sql = "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ?"
+    require_row(db, Outcome.NOT_ENROLLED, sql, (course, ctx.author))
+    code = _find_obstacle(db, command.assignment, ctx.author)
+    _insert_rejection(db, command, ctx, code, ctx.author, is_reported=True)
+    changes = Changes.SUBMISSIONS | Changes.PROGRESS
+    return RuleResult((ctx.record_id, int(code)), changes, course=course, student=ctx.author)
+
+
+def _find_obstacle(db: Database, assignment: int, student: int) -> Outcome:
+    """Return why a student cannot send work from home, as far as the ledger knows."""
+    try:
+        require_listed_assignment(db, assignment, student)
+    except RuleViolationError as violation:
+        return violation.code
+    return Outcome.NOT_SENT
+
+
+WORK_KINDS: Final = (Submission.KIND, UnsentWorkReport.KIND)
+"""The kinds of rejection that concern a submission."""
 
 
 class RejectionRow(Row):
@@ -258,20 +324,24 @@ class RejectionRow(Row):
 
 
 _IS_STUDENT_WORK = (
-    f"j.is_reported AND j.kind = {Submission.KIND} AND j.author = j.student "
+    f"j.is_reported AND j.kind IN {WORK_KINDS} AND j.author = j.student "
     f"AND j.code <> {Outcome.WRITTEN_BEFORE_ERASURE:d}"
 )
 _IS_UNACCEPTED = """NOT EXISTS (
     SELECT 1 FROM school_submissions x WHERE x.submission = j.rejection AND x.accepted_at NOT NULL)"""
-_IS_RESOLVED = f"""(j.kind = {Submission.KIND} AND j.code <> {Outcome.WRITTEN_BEFORE_ERASURE:d} AND EXISTS (
+_IS_KEPT = """EXISTS (
     SELECT 1 FROM school_submissions x
-    WHERE x.assignment = a.assignment AND x.student = j.student AND NOT x.conflicting
-        AND x.author = x.student AND x.position >= j.position))"""
+    WHERE x.submission = j.rejection AND x.rejection AND x.file_commitment <> zeroblob(32))"""
+_CURRENT_ASSIGNMENT = """coalesce(
+    (SELECT successor FROM school_unpublished_assignments WHERE assignment = j.assignment), j.assignment)"""
+_IS_RESOLVED = f"""({_IS_STUDENT_WORK} AND EXISTS (
+    SELECT 1 FROM school_submissions x
+    WHERE x.assignment = {_CURRENT_ASSIGNMENT} AND x.student = j.student AND NOT x.conflicting
+        AND x.position >= j.position AND {supersedes_rejected_sql("x", "j")}))"""
 _REJECTIONS = f"""
 SELECT j.*, coalesce(a.assignment, 0) AS assignment, coalesce(r.title, d.subject, '') AS title,
     coalesce(c.title, '') AS course_title, p.name AS author_name, {_IS_RESOLVED} AS is_resolved,
-    EXISTS (SELECT 1 FROM school_submissions x WHERE x.submission = j.rejection AND x.rejection
-        AND x.file_commitment <> zeroblob(32)) AS is_kept
+    {_IS_KEPT} AS is_kept
 FROM school_rejections j
 JOIN school_people p ON p.person = j.author
 LEFT JOIN school_unpublished_assignments n ON n.assignment = j.assignment
@@ -305,9 +375,12 @@ def list_rejected_work(db: Database, person: int) -> list[RejectionRow]:
     """
     where = f"""j.position IN (
         SELECT max(j.position) FROM school_staff f CROSS JOIN school_rejections j ON j.course = f.course
+        CROSS JOIN school_enrolments e ON e.course = j.course AND e.student = j.student
+        LEFT JOIN school_erasure_marks k ON k.person = j.student
         WHERE f.person = ? AND {_IS_STUDENT_WORK} AND {teaches_student_sql("j.student")}
+            AND j.position > coalesce(k.position, 0)
             AND j.position NOT IN (SELECT position FROM school_erased)
-        GROUP BY j.student, j.assignment
-    ) AND NOT j.is_dismissed AND NOT {_IS_RESOLVED}"""
+            AND NOT j.is_dismissed AND NOT {_IS_RESOLVED}
+        GROUP BY j.student, j.assignment)"""
     sql = f"{_REJECTIONS.format(where=where)} ORDER BY j.position DESC LIMIT {MAX_REJECTION_ROWS}"
     return fetch_rows(RejectionRow, db.execute(sql, (person,)))

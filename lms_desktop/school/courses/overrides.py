@@ -25,6 +25,7 @@ from lms_desktop.school.encrypted_items import (
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.rules import (
@@ -91,6 +92,7 @@ CREATE TABLE IF NOT EXISTS school_overrides (
     permit BLOB NOT NULL,
     student_wrapped_key BLOB NOT NULL,
     assistants BLOB NOT NULL,
+    erasure_stamp INTEGER NOT NULL,
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assignment);
@@ -133,6 +135,7 @@ def _apply_override(db: Database, command: Override, ctx: CommandContext) -> Rul
         permit=command.permit,
         student_wrapped_key=command.student,
         assistants=command.assistants,
+        erasure_stamp=content.erasure_stamp,
         **ctx.origin,
     )
     if draft:
@@ -170,11 +173,15 @@ class OverrideIdRow(Row):
 
 
 class OverrideRow(EncryptedRow):
-    """An encrypted override. Its student and group are not identified, so readers use trial decryption."""
+    """An encrypted override. Its student and group are not identified, so readers use trial decryption.
+
+    Only they can compare its ``erasure_stamp`` with the student's mark.
+    """
 
     override: int
     assistants: bytes
     position: int
+    erasure_stamp: ErasureStamp = 0
 
 
 def _may_be_own(viewer: Viewer, row: OverrideIdRow | OverrideRow) -> bool:

@@ -48,6 +48,7 @@ def keep_rejected_submission(db: Database, command: Submission, ctx: CommandCont
 def _require_keepable(db: Database, command: Submission, ctx: CommandContext) -> _Target:
     student = ctx.author
     require(command.collected_from is None, Outcome.NOT_OWNER)
+    require(ctx.seq == 0, Outcome.INVALID)  # or an old key could take the ID of the student's next command
     require_new_item(db, ctx)
     found = find_assignment(db, command.assignment)
     if found is None:

@@ -245,14 +245,23 @@ SUBMITTED_SQL = (
     f"ELSE {FIRST_ACCEPTED_SQL} END"
 )
 """The time that decides lateness. For a collected attempt, it is when the autosave was received."""
-HELD_SQL = """w.held AND NOT EXISTS (
+
+
+def supersedes_rejected_sql(version: str, rejected: str) -> str:
+    """Return an SQL condition: the student made the row aliased `version` after the one aliased `rejected`.
+
+    Collected work, or an older version from a slower computer, may well be the less complete. Whatever its
+    clock said, rejected work was not made after it arrived.
+    """
+    return f"""({version}.author = {version}.student
+        AND {version}.queued_at >= min({rejected}.queued_at, {rejected}.timestamp))"""
+
+
+HELD_SQL = f"""w.held AND NOT EXISTS (
     SELECT 1 FROM school_submissions x
     WHERE x.assignment = w.assignment AND x.student = w.student AND x.number > w.number
-        AND NOT x.conflicting AND (x.author = x.student OR NOT w.rejection))"""
-"""Whether submission ``w`` is held, and no later version has counted.
-
-Collected work does not supersede a rejected submission, which may well be the more complete.
-"""
+        AND NOT x.conflicting AND (NOT w.rejection OR {supersedes_rejected_sql("x", "w")}))"""
+"""Whether submission ``w`` is held, and no later version has counted."""
 ADMITTED_SQL = "(NOT s.rejection OR s.accepted_at NOT NULL)"
 """Whether submission ``s`` was accepted by its rule, or by staff after it was rejected."""
 _PRACTICE = f"(a.quiz IS NOT NULL AND r.grading = {GradingType.UNGRADED:d})"

@@ -172,6 +172,14 @@ CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
 """)
 
 
+def require_listed_assignment(db: Database, number: int, student: int) -> AssignmentInfo:
+    """Return an assignment. Reject the command unless it is among a student's current coursework."""
+    assignment = require_active_assignment(db, number)
+    require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
+    require(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
+    return assignment
+
+
 def _require_open_assignment(
     db: Database, number: int, permit: ExtensionPermit | None, ctx: CommandContext, arrived: int | None = None
 ) -> tuple[AssignmentInfo, deadlines.Availability]:
@@ -179,9 +187,7 @@ def _require_open_assignment(
 
     Work that `arrived` at the gateway is judged at that time instead. The caller checks the closing date.
     """
-    assignment = require_active_assignment(db, number)
-    require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
-    require(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
+    assignment = require_listed_assignment(db, number, ctx.author)
     availability = assignment.availability(verify_extension_permit(db, number, ctx.author, permit), arrived)
     now = arrived or ctx.timestamp
     require(not availability.is_upcoming(now), Outcome.ASSIGNMENT_NOT_OPEN)

@@ -1,6 +1,7 @@
 """Work that waits on a computer that is off, while the school changes."""
 
 import asyncio
+import hashlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -12,9 +13,11 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses import copy, course
-from lms_desktop.client.courses.extensions import accept_held_submission
+from lms_desktop.client.courses.extensions import accept_held_submission, build_override, grant_extension
+from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.discussions.discussions import ask_instructor
+from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -28,7 +31,9 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.protocol.local import CatchUp, GetEnvelope, ItemState, OutboxItem
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.trust.receipts import FileEntry
 from tests.e2e.lab import COURSE, Classroom, has_blob, read_single_file, sign_in, submit_file
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
@@ -288,6 +293,63 @@ def test_a_rejected_exam_ends_its_attempt_only_if_staff_accept_it(classroom: Cla
         (history,) = await load_attempt_histories(staff, quiz)
         assert history.submitted is not None
         assert history.submitted.save.answers.responses[0].values == ("My answer.",)
+
+    asyncio.run(run())
+
+
+def test_a_rejected_exam_does_not_appear_in_a_classmates_attempt(classroom: Classroom) -> None:
+    async def run() -> None:
+        staff = classroom.instructor
+        mia, yusuf = classroom.students
+        quiz = await open_exam(staff, classroom.course, [mia, yusuf])
+        await start_attempt(mia, quiz.assignment)
+        (target,) = await load_attempt_histories(staff, quiz)
+        contents = [(FileEntry("answers", len(ESSAY), hashlib.sha256(ESSAY).digest()), ESSAY)]
+        item = await submit.submit_contents(
+            yusuf,
+            quiz.assignment,
+            yusuf.person.number,
+            contents,
+            saved_at=0,
+            replaces=None,
+            attempt=target.row.attempt,
+        )
+        with pytest.raises(CommandRejectedError):
+            await yusuf.wait_for_outcome(item, "")
+        await held_row(staff, quiz.assignment, yusuf)
+        with patch("lms_desktop.client.quizzes.collecting.read_submitted_answers") as read:
+            await load_attempt_histories(staff, quiz)
+        read.assert_not_called()
+
+    asyncio.run(run())
+
+
+def test_an_erasure_covers_an_interrupted_upload_and_a_waiting_extension(
+    classroom: Classroom, essay: Path
+) -> None:
+    async def run() -> None:
+        staff = classroom.instructor
+        assignment = classroom.assignment
+        mia = classroom.students[0]
+        with patch.object(mia, "enqueue", side_effect=ConnectionError), pytest.raises(ConnectionError):
+            await submit_file(mia, assignment, essay)
+        due = (await course.get_assignment(staff, assignment)).content.due + DAY
+        content = OverrideContent(mia.person.number, 0, None, bytes(32), until=due, extension_reason="Ill")
+        waiting = await build_override(staff, classroom.course, assignment, content, None)
+        await erase(classroom, mia)
+
+        (upload,) = await submit.list_pending_uploads(mia)
+        with pytest.raises(CommandRejectedError, match="erased"):
+            await mia.wait_for_outcome(await submit.resume_upload(mia, upload=upload), "")
+        await staff.send(waiting, label="")
+        await Rewrapper(staff).run()
+        history = (await load_overrides(staff)).history
+        assert {(each.content.until, each.content.extension_reason) for each in history} == {(due, "")}
+
+        students = [mia.person.number]
+        await grant_extension(staff, assignment=assignment, students=students, due_ms=due, reason="Later")
+        await Rewrapper(staff).run()
+        assert (await load_overrides(staff)).history[-1].content.extension_reason == "Later"
 
     asyncio.run(run())
 

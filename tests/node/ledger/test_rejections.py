@@ -7,24 +7,36 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop import wire
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.node.ledger.erasure import erased_command_ids
+from lms_desktop.node.snapshots.rows import dump_chunks, load_chunk, prepare_load
 from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries
 from lms_desktop.school.audit.rejections import (
     RejectionRow,
     RejectionSeen,
     SubmissionDismiss,
+    UnsentWorkReport,
     is_recorded_rejection,
     list_own_rejections,
     list_rejected_work,
 )
-from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentArchive,
+    AssignmentClose,
+    AssignmentPublish,
+)
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
+from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.grading.grades import GradeDraft, GradeFile
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.erasures import get_erasure_stamp, scheduled_erasures
 from lms_desktop.school.people.people import PersonInvite, PersonSetActive
+from lms_desktop.school.quizzes.quizzes import AttemptStart
+from lms_desktop.school.rules import is_erasable
 from lms_desktop.school.schema import Command, derive_record_id
 from lms_desktop.school.submissions.submission_status import get_current_records
 from lms_desktop.school.submissions.submissions import (
@@ -37,10 +49,14 @@ from lms_desktop.school.submissions.submissions import (
 )
 from lms_desktop.trust.envelope import Envelope, encode_payload, is_erased
 from tests.node.ledger.test_purge import SignedLog, _are_identical
+from tests.node.log_builder import LedgerReplica
 from tests.school.test_authorisation import Scenario, scenario
 from tests.school.world import (
     ADMIN,
+    DAY,
     MACHINE_A,
+    START,
+    ZONE,
     Classroom,
     World,
     fake_encrypted_item,
@@ -251,6 +267,172 @@ def test_every_kind_of_rejected_command_is_recorded(scenario: Scenario) -> None:
         assert is_recorded_rejection(room.db, room.log.replica.ledger.applied), command
     room.erase()
     room.assert_replays()
+
+
+def test_rejected_commands_of_staff_leave_only_ids_in_the_tables(scenario: Scenario) -> None:
+    room = Room(scenario.classroom)
+    room.accept(ADMIN, PersonSetActive(room.staff, False))
+    first = room.log.replica.ledger.applied + 1
+    for command in scenario.commands.values():
+        assert room.send(room.staff, command)
+    ids = room.db.execute("SELECT course, assignment, student FROM school_rejections").fetchall()
+    assert len(ids) >= len(scenario.commands)
+    assert all(isinstance(value, int) for row in ids for value in row)
+    kinds = enumerate((command.KIND for command in scenario.commands.values()), first)
+    room.accept(ADMIN, Purge(tuple(index for index, kind in kinds if is_erasable(kind)), "Request"))
+    room.assert_replays()
+
+
+def test_an_older_version_that_arrives_later_does_not_hide_rejected_work(room: Room) -> None:
+    room.close()
+    final = room.sign(room.work)
+    room.deliver(final)
+    room.accept(room.staff, AssignmentClose(room.assignment, False))
+    room.accept(room.ann, replace(room.work, queued_at=START - 1))
+    assert not room.own()[0].is_resolved
+    assert room.undecided() == [record_id(final)]
+    room.accept(room.staff, SubmissionAccept(room.assignment, record_id(final)))
+    assert room.own()[0].is_resolved
+
+
+def test_a_clock_that_was_ahead_does_not_keep_a_notice_open(room: Room) -> None:
+    room.close()
+    room.deliver(room.sign(replace(room.work, queued_at=limits.MAX_TIMESTAMP)))
+    room.accept(room.staff, AssignmentClose(room.assignment, False))
+    room.accept(room.ann, replace(room.work, queued_at=room.log.timestamp))
+    assert room.undecided() == []
+
+
+@pytest.mark.parametrize("is_kept", [True, False], ids=["an old key", "no files"])
+def test_dismissing_doubtful_work_leaves_earlier_work_undecided(room: Room, is_kept: bool) -> None:
+    room.close()
+    honest = room.sign(room.work)
+    room.deliver(honest)
+    if is_kept:
+        room.reset_passphrase()
+    doubtful = room.sign(room.work if is_kept else replace(room.work, details=fake_encrypted_item()))
+    room.deliver(doubtful)
+    assert room.own()[0].is_kept == is_kept
+    room.accept(room.staff, SubmissionDismiss(record_id(doubtful)))
+    assert room.undecided() == [record_id(honest)]
+    room.accept(room.staff, SubmissionAccept(room.assignment, record_id(honest)))
+
+
+def test_staff_hear_nothing_from_students_of_other_courses(room: Room) -> None:
+    room.db.execute("DELETE FROM school_enrolments WHERE student = ?", (room.ann,))
+    assert room.deliver(room.sign(room.work)) == Outcome.NOT_ENROLLED
+    assert room.undecided() == []
+    assert room.versions() == []
+
+
+def test_an_assistant_hears_only_of_their_own_group(scenario: Scenario) -> None:
+    room = Room(scenario.classroom)
+    room.close()
+    rejected = room.sign(room.work)
+    room.deliver(rejected)
+    assert list_rejected_work(room.db, scenario.authors["assistant"])[0].rejection == record_id(rejected)
+    assert list_rejected_work(room.db, scenario.authors["other assistant"]) == []
+
+
+def test_accepted_work_cannot_end_a_classmates_attempt(room: Room) -> None:
+    content = Assignment("Quiz", "", None, START + DAY, ZONE, 1_000)
+    definition = QuizDefinition(QuizSettings(), seed("questions"), 4_136, seed("key"))
+    quiz = room.accept(room.staff, AssignmentPublish(room.classroom.course, content, quiz=definition))
+    attempt = room.accept(room.classroom.bo, AttemptStart(quiz, 1, fake_encrypted_item(student=1)))
+    rejected = room.sign(replace(room.work, assignment=quiz, attempt=attempt))
+    assert room.deliver(rejected) == Outcome.NO_OPEN_ATTEMPT
+    assert room.send(room.staff, SubmissionAccept(quiz, record_id(rejected))) == Outcome.NO_OPEN_ATTEMPT
+
+
+def test_only_the_first_decision_counts(room: Room) -> None:
+    room.close()
+    accepted = room.sign(room.work)
+    room.deliver(accepted)
+    room.accept(room.staff, SubmissionAccept(room.assignment, record_id(accepted)))
+    assert room.send(room.staff, SubmissionDismiss(record_id(accepted))) == Outcome.UNKNOWN_SUBMISSION
+    assert room.current() == record_id(accepted)
+
+
+def test_an_old_key_cannot_take_the_ids_of_the_students_next_commands(room: Room) -> None:
+    """Every computer can read a client session in the log, and so predict them."""
+    room.reset_passphrase()
+    question = ThreadCreate(room.classroom.course, None, None, fake_encrypted_item(student=1))
+    session = seed("signed in")[:16]
+
+    def send(command: Command, seq: int, key: str) -> int:
+        envelope = Envelope(room.ann, session, seq, command.KIND, command.body())
+        return room.deliver(envelope.sign(room.log.cluster_id, signing_key_for(key)))
+
+    assert send(question, 0, "new ann") == Outcome.ACCEPTED
+    for seq in (1, 2):
+        assert send(room.work, seq, "ann") == Outcome.BAD_SIGNATURE
+    assert send(question, 1, "new ann") == Outcome.ACCEPTED
+    room.accept(room.staff, CourseArchive(room.classroom.course, True))
+    assert send(question, 2, "new ann") == Outcome.COURSE_ARCHIVED
+    assert room.own()[0].code == Outcome.COURSE_ARCHIVED
+    room.accept(room.ann, RejectionSeen(room.own()[0].rejection))
+    assert all(row.is_seen for row in room.own())
+
+
+def test_an_erased_forgery_does_not_erase_the_waiting_command_with_its_id(room: Room) -> None:
+    room.reset_passphrase()
+    room.erase()
+    forged = room.sign(room.work)
+    room.deliver(forged)
+    room.run_scheduled_erasures()
+    key = (forged.author, forged.client_session, forged.seq)
+    honest = Envelope(*key, Submission.KIND, forged.body).sign(
+        room.log.cluster_id, signing_key_for("new ann")
+    )
+    assert key in erased_command_ids(room.db, [forged])
+    assert key not in erased_command_ids(room.db, [honest])
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"collected_from": 1},
+        {"attempt": 1},
+        {"size": limits.MAX_SUBMISSION_BYTES + 1},
+        {"details": fake_encrypted_item()},
+        {"details": replace(fake_encrypted_item(student=1), group=999)},
+    ],
+    ids=["collected", "an attempt at no quiz", "too large", "not for its author", "for an unknown group"],
+)
+def test_malformed_work_is_reported_but_not_kept(room: Room, change: dict[str, object]) -> None:
+    room.reset_passphrase()
+    room.deliver(room.sign(replace(room.work, **change)))
+    assert [row.is_kept for row in room.own()] == [False]
+
+
+def test_unsent_work_is_reported_until_it_is_submitted_or_erased(room: Room) -> None:
+    report = UnsentWorkReport(room.assignment, room.work.queued_at)
+    room.accept(room.ann, report)
+    assert [(row.code, row.is_kept) for row in room.own()] == [(Outcome.NOT_SENT, False)]
+    room.accept(room.ann, room.work)
+    assert room.undecided() == []
+
+    CAUSES[Outcome.NOT_ENROLLED](room)
+    second = room.accept(room.ann, report)
+    assert room.own()[0].code == Outcome.NOT_ENROLLED
+    assert room.undecided() == [second]
+    room.erase()
+    assert room.own() == []
+    assert room.undecided() == []
+    assert scheduled_erasures(room.db) == []
+    room.assert_replays()
+
+
+def test_a_snapshot_has_rejections_and_erasures_that_are_due(room: Room) -> None:
+    room.erase()
+    room.deliver(room.sign(room.work))
+    copy = LedgerReplica().db
+    prepare_load(copy)
+    for chunk in dump_chunks(room.db):
+        load_chunk(copy, chunk)
+    assert list_own_rejections(copy, room.ann) == room.own() != []
+    assert scheduled_erasures(copy) == scheduled_erasures(room.db) != []
+    assert get_erasure_stamp(copy) == get_erasure_stamp(room.db)
 
 
 def test_staff_are_told_of_their_own_rejected_grades(room: Room) -> None:

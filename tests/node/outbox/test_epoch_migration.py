@@ -103,6 +103,20 @@ def test_submission_is_requeued_but_epoch_dependent_commands_are_not(tmp_path: P
     assert asyncio.run(read_states(tmp_path / "archive")) == before
 
 
+def test_rejected_submission_is_requeued_so_that_its_notice_returns(tmp_path: Path) -> None:
+    school = LogBuilder()
+    alice = school.add_person("alice", Role.STUDENT, 3)
+    course, key = school.create_course(school.admin, [alice])
+    work = school.submission(
+        alice, course, school.publish_assignment(school.admin, course), key, b"details", 2
+    )
+    author = school.author(alice.number, alice.key)
+    (tmp_path / "archive").mkdir()
+    asyncio.run(fill_outbox(tmp_path, school, [(author, 0, work, REJECTED)]))
+    epoch_migration.migrate_outbox(tmp_path, tmp_path / "archive", empty_ledger)
+    assert asyncio.run(read_states(tmp_path)) == {(author.client_session, 0): PENDING}
+
+
 def test_items_after_a_stale_item_are_stale(tmp_path: Path) -> None:
     school = LogBuilder()
     intact, broken, truncated = (school.author(1, school.admin.key) for _ in range(3))

@@ -264,6 +264,7 @@ class Story:
         ]
         await rejections.dismiss_submission(self.staff, notice.row.rejection)
         await rejections.clear_notice(self.mia, notice.row.rejection)
+        await rejections.report_unsent_work(self.mia, closed, now)
 
     async def _grade_essays(self) -> None:
         staff, here, essay, mia = self.staff, self.course, self.ids["essay"], self.mia
