@@ -40,8 +40,8 @@ def take_copy(screen: Element) -> Element | None:
 def storable_badges(
     status: SubmissionStatusRow | None, badges: list[tuple[str, str]]
 ) -> list[tuple[str, str]]:
-    """Return the (text, tone) badges for a copy, which does not say that work was graded or returned."""
-    if status is None or (status.released is None and not status.needs_resubmission):
+    """Return the (text, tone) badges for a copy, which reveals no grade, returned work or exemption."""
+    if status is None or (status.released is None and not status.needs_resubmission and not status.exempt):
         return badges
     return [] if status.submission is None else [(_("Submitted"), "success")]
 

@@ -39,6 +39,7 @@ SECRETS = (
     "Say why the loop must end",  # an annotation
     "New grade",
     "Graded",
+    "Exempt",
     "Chickenpox",
     "Bring boots",
     "Field trip",
@@ -47,7 +48,7 @@ SECRETS = (
 
 
 async def plant_secrets(classroom: Classroom, folder: Path) -> int:
-    """Give the first student a grade, an extension and an announcement. Return the graded assignment."""
+    """Give the first student a grade, overrides and an announcement. Return the graded assignment."""
     staff = classroom.instructor
     student = classroom.students[0]
     graded = await new_assignment(classroom)
@@ -59,6 +60,13 @@ async def plant_secrets(classroom: Classroom, folder: Path) -> int:
         students=[student.person.number],
         due_ms=await staff.now_ms() + 2 * DAY_MS,
         reason="Chickenpox",
+    )
+    await extensions.set_exemption(
+        staff,
+        assignment=await new_assignment(classroom),
+        students=[student.person.number],
+        exempt=True,
+        reason="",
     )
     await announcements.publish(
         staff, course=classroom.course, content=Announcement("Field trip", "Bring boots")
