@@ -234,6 +234,7 @@ def test_data_on_an_unfrozen_volume_survives_repair_upgrade_and_removal(
 
     (tmp_path / "other.txt").touch()
     (computer.prefix / "dosdevices" / "t:").symlink_to(tmp_path)
+    computer.close()  # Wine lists its drives when it starts.
     data = tmp_path / "lms-desktop"
     msiexec(f"/i {first} {properties}")
     until((data / "school.json").exists)
