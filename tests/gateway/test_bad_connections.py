@@ -14,6 +14,7 @@ from lms_desktop.client.home_access.gateway_client import GatewayClient, OpenSoc
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.gateway.pieces import PieceBuffer
 from lms_desktop.protocol.local import GetStatus
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
 from lms_desktop.school.submissions.submissions import list_submission_versions
@@ -70,6 +71,26 @@ def test_files_cross_connections_that_never_last_for_a_whole_chunk(
 
             phone = await sign_in_through(home, classroom.students[0], open_socket)
             await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 1_200_000))
+
+    asyncio.run(scenario())
+
+
+def test_a_chunk_is_sent_again_if_the_gateway_has_lost_its_pieces(
+    classroom: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    take = PieceBuffer.take
+
+    def lose_once(buffer: PieceBuffer, digest: bytes) -> bytes:
+        monkeypatch.setattr(PieceBuffer, "take", take)
+        take(buffer, digest)
+        return b""
+
+    async def scenario() -> None:
+        async with open_home(classroom) as home:
+            phone = await sign_in_through(home, classroom.students[0], home.open_socket)
+            monkeypatch.setattr(PieceBuffer, "take", lose_once)
+            await assert_round_trip(phone, classroom.assignment, write_work(tmp_path, "scan", 200_000))
+            assert PieceBuffer.take is take
 
     asyncio.run(scenario())
 

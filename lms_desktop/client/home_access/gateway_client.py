@@ -265,13 +265,22 @@ class GatewayClient(Link):
             if self._version < PIECES_VERSION:
                 return cast(bytes | None, await self._call_for_file(request))
             if isinstance(request, PutChunk):
-                *pieces, last = split_chunk(request.data)
-                await self._call_for_pieces([PutPiece(digest, *piece) for piece in enumerate(pieces)])
-                await self._call_for_file(replace(request, data=last))
+                try:
+                    await self._put_in_pieces(request)
+                except NodeRequestError as error:
+                    if error.code != "wrong_hash":
+                        raise
+                    await self._put_in_pieces(request)  # The gateway restarted, or gave up on the pieces.
                 return None
             (first,) = await self._call_for_pieces([FetchPiece(digest, 0)])
             rest = await self._call_for_pieces([FetchPiece(digest, 1 + n) for n in range(first.remaining)])
             return b"".join(piece.data for piece in (first, *rest))
+
+    async def _put_in_pieces(self, request: PutChunk) -> None:
+        self._transferred[request.digest] = 0
+        *pieces, last = split_chunk(request.data)
+        await self._call_for_pieces([PutPiece(request.digest, *piece) for piece in enumerate(pieces)])
+        await self._call_for_file(replace(request, data=last))
 
     async def _call_for_pieces(self, requests: Sequence[PutPiece | FetchPiece]) -> list[Any]:
         window = asyncio.Semaphore(PIECES_IN_FLIGHT)
