@@ -166,10 +166,14 @@ class _Transport:
     def is_online(self, machine: int) -> bool:
         return self._world.reaches(self._world.nodes[machine], self._node)
 
-    def send(self, machine: int, status: MachineStatus) -> None:
+    def last_header(self, machine: int) -> object:
+        return self._world.nodes[machine].boot_record
+
+    def send(self, machine: int, status: MachineStatus) -> bool:
         node, target = self._node, self._world.nodes[machine]
         arrives = machine in self._all and not target.busy and self._world.reaches(node, target)
         if arrives and not node.is_superseded(target.boot_registry):
             self._all[machine].transport.receive(
                 SimpleNamespace(machine=node.machine, header=node.boot_record), status
             )
+        return True

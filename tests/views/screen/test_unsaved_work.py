@@ -46,6 +46,7 @@ WITHOUT_AUTOSAVE = {
     "LostChangesDialog": "read-only",
     "PairDeviceDialog": "a confirmation with the passphrase",
     "PairingCodeDialog": "read-only",
+    "QuarantineDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
     "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
     "DuplicateFilesDialog": "chooses what to view",
