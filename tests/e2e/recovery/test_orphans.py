@@ -226,6 +226,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
         # These take effect as they commit.
         *("SittingStart", "SittingEnd", "AttemptStart", "AttemptExtend", "AttemptReopen"),
         *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen"),
+        "UnsentWorkReport",  # The outbox resends it, like the submission that it stands for.
     }
 
 
