@@ -44,7 +44,7 @@ class AutomaticEraser:
         return self._host.clock.monotonic_ms() / 1000
 
     def _back_off(self, now: float) -> None:
-        """Whoever was erased can keep sending old content, so the interval doubles until they pause."""
+        """An erased user can keep sending old content, so the interval doubles until they pause."""
         shortest = self._host.timeouts.content_purge_interval_s
         longest = self._host.timeouts.grant_purge_interval_s
         has_paused = now >= self._next_content_purge + longest

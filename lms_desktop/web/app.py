@@ -323,7 +323,7 @@ def _owner_of(session: Session) -> str:
 
 
 def _ends_access(error: ClientError | None) -> bool:
-    """Return whether the student may no longer use this device, for now or for good."""
+    """Return whether the student may no longer use this device, temporarily or permanently."""
     is_refused = isinstance(error, NodeRequestError) and error.code in (Refusal.EXAM, Refusal.DISABLED)
     return is_refused or (error is not None and _is_unpaired(error))
 

@@ -38,7 +38,7 @@ from lms_desktop.wire import decode, encode
 UNAVAILABLE: Final = (NodeRequestError, CannotDecryptError)
 """What reading a blob raises if no reachable computer has an intact copy."""
 RELEASE_AFTER_MS: Final = 14 * DAY
-"""Until then, an autosave also stands in for a checkpoint that a disaster recovery loses."""
+"""Until then, an autosave also replaces a checkpoint that a disaster recovery loses."""
 
 
 async def read_file(session: Session, file: WorkspaceFile) -> bytes:

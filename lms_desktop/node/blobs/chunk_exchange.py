@@ -280,7 +280,7 @@ class ChunkExchange:
     # --- Serving ---
 
     def add_holder(self, digest: bytes, machine: int) -> None:
-        """Record a machine to refer others to. Whoever asks one storage node has no use for another."""
+        """Record a machine to refer others to. A requester of one storage node needs no other."""
         if not self._is_between_storage_nodes(machine):
             self._holders.add(digest, machine)
 

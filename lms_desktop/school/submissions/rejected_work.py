@@ -1,6 +1,6 @@
 """Keeps a student's rejected submission as a held one, which staff can open, accept or dismiss (ADR 0056).
 
-Whoever has one of the student's old keys can cause a rejection, so kept work is bounded, and never takes
+Anyone with one of the student's old keys can cause a rejection, so kept work is bounded, and never takes
 quota from work that counts.
 """
 
