@@ -18,7 +18,9 @@ nav:
       - guides/student.md
       - guides/accessibility.md
       - guides/instructor.md
+      - guides/running-a-class.md
       - guides/gradebook.md
+      - guides/report-cards.md
       - guides/autograding.md
       - guides/moving-courses.md
       - guides/writing-quizzes.md

@@ -5,17 +5,17 @@ from dataclasses import dataclass, field
 
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
-from lms_desktop.client.discussions.discussions import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
 from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state
 from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.materials import MaterialRow, list_materials, list_unread_materials
 from lms_desktop.school.deadlines import has_passed
-from lms_desktop.school.discussions.discussions import ReplyRow, list_unread_replies
 from lms_desktop.school.grading.rewrap import PendingRewrapRow
+from lms_desktop.school.messages.threads import ReplyRow, list_unread_replies
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,

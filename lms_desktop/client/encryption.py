@@ -33,11 +33,11 @@ from lms_desktop.school.courses.courses import (
     list_staff_wrapped_keys,
 )
 from lms_desktop.school.courses.overrides import OverrideRow, list_overrides
-from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.home_access.devices import get_device_pins
 from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.messages.threads import Citation
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.remote import MAX_LIST_ITEMS
 from lms_desktop.school.rules import supported_rules_version

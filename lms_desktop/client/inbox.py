@@ -22,11 +22,11 @@ from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.dashboard import StudentOverview, load_student_overview
-from lms_desktop.client.discussions.discussions import list_unanswered_threads
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
+from lms_desktop.client.messages.threads import list_unanswered_threads
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
@@ -61,7 +61,7 @@ INBOX_CHANGES = (
     | Changes.ASSIGNMENTS
     | Changes.GRADES
     | Changes.PEOPLE
-    | Changes.DISCUSSIONS
+    | Changes.MESSAGES
     | Changes.ANNOUNCEMENTS
     | Changes.MATERIALS
     | Changes.SUBMISSIONS

@@ -19,7 +19,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow, list_groups, list_members
 from lms_desktop.school.courses.materials import list_materials
-from lms_desktop.school.discussions.discussions import (
+from lms_desktop.school.messages.threads import (
     ThreadRow,
     list_class_answers,
     list_student_threads,

@@ -14,7 +14,7 @@ from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.clock import PastClock
-from lms_desktop.demo.content import algorithms, biology, discussions, reading
+from lms_desktop.demo.content import algorithms, biology, messages, reading
 from lms_desktop.demo.content.homework import check_sample_files
 from lms_desktop.demo.content.lab_group import ASSISTANT
 from lms_desktop.demo.content.people import CLASS, CLASS_TITLE, NEWCOMER, PASSPHRASE
@@ -58,7 +58,7 @@ class WeekSixSchool(DemoSchool):
 
     async def ask_sample_questions(self) -> None:
         """Let a few students ask the tutor. This is not part of `seed`, because indexing takes a while."""
-        await discussions.ask_tutor_questions(self._classroom)
+        await messages.ask_tutor_questions(self._classroom)
 
     async def _seed_past(self, on_progress: Callable[[str], None]) -> tuple[Session, Classroom]:
         """Play the term until today. Return the administrator's session and the class's main course."""
@@ -73,7 +73,7 @@ class WeekSixSchool(DemoSchool):
             on_progress(_("Adding six weeks of work"))
             term = Term(self._clock)
             algorithms.schedule(term, classroom)
-            discussions.schedule(term, classroom)
+            messages.schedule(term, classroom)
             reading.schedule(term, classroom)
             (assistant,) = await self._add_accounts(administrator, (ASSISTANT,))
             assistant.sign_out()

@@ -33,7 +33,6 @@ from lms_desktop.school.courses.announcements import AnnouncementSeen
 from lms_desktop.school.courses.assignments import AssignmentSeen, get_assignment
 from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.courses.materials import MaterialRead
-from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.home_access.devices import DeviceRevoke
 from lms_desktop.school.home_access.gateway import (
@@ -44,6 +43,7 @@ from lms_desktop.school.home_access.gateway import (
     list_visible_blob_uses,
     run_remote_query,
 )
+from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.receipt_verification import get_collector

@@ -129,7 +129,7 @@ class Outcome(IntEnum):
     # Set locally when the author's machine moves to a later epoch. Never recorded in the log.
     STALE_EPOCH = 129
 
-    # Tutor and discussions.
+    # Tutor and messages.
     INVALID_TIME_RANGE = 140
     TOO_MANY_EXCHANGES = 141
     UNKNOWN_THREAD = 142
@@ -370,7 +370,7 @@ class Changes(IntFlag):
     PROGRESS = 64
     MACHINES = 128
     AUDIT = 256
-    DISCUSSIONS = 512
+    MESSAGES = 512
     TUTOR = 1024
     ANNOUNCEMENTS = 2048
     SCHOOL = 4096

@@ -19,7 +19,6 @@ from lms_desktop.school.courses import (
     sections,  # noqa: F401
     year_end,  # noqa: F401
 )
-from lms_desktop.school.discussions import discussions  # noqa: F401
 from lms_desktop.school.gradebook import grade_transfers, gradebook  # noqa: F401
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401
@@ -34,6 +33,7 @@ from lms_desktop.school.machines import (
     lifecycle,  # noqa: F401
     machines,  # noqa: F401
 )
+from lms_desktop.school.messages import threads  # noqa: F401
 from lms_desktop.school.people import appearance, erasures, people  # noqa: F401
 from lms_desktop.school.programming import code_tests  # noqa: F401
 from lms_desktop.school.quizzes import bank as item_bank  # noqa: F401

@@ -191,7 +191,7 @@ COMMAND_SPECS: dict[int, CommandSpec] = {}
 """All command kinds, keyed by their permanent wire number.
 
 Each area has a range: 1 people, 20 machines, 40 courses, 60 materials, 80 assignments, 100 submissions, 120
-grades, 140 progress, 160 school, 180 tutor, 200 discussions, 220 announcements, 240 drafts, 300 records.
+grades, 140 progress, 160 school, 180 tutor, 200 messages, 220 announcements, 240 drafts, 300 records.
 """
 
 _TABLES: list[str] = []

@@ -11,7 +11,6 @@ from PySide6.QtWidgets import QBoxLayout, QProgressBar, QWidget
 
 from lms_desktop.client import dashboard as api
 from lms_desktop.client.courses.announcements import mark_seen
-from lms_desktop.client.discussions.discussions import ThreadSummary
 from lms_desktop.client.formatting import (
     MINUTE_MS,
     format_availability,
@@ -23,6 +22,7 @@ from lms_desktop.client.formatting import (
 )
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.machines.machines import load_space_warning
+from lms_desktop.client.messages.threads import ThreadSummary
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
 from lms_desktop.i18n import N_, _, ngettext
@@ -31,7 +31,7 @@ from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, has_passed, to_local
-from lms_desktop.school.discussions.discussions import ReplyRow
+from lms_desktop.school.messages.threads import ReplyRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submission_status import (
     GradingSummaryRow,
@@ -284,7 +284,7 @@ class TeachingDashboard(DashboardPage):
                 name=card.name, age=age, text=text
             ),
             wrap=True,
-            on_click=lambda: self.navigate_to("staff_questions", 0, _("Discussions"), card.question),
+            on_click=lambda: self.navigate_to("staff_questions", 0, _("Messages"), card.question),
         )
 
     def _build_missing_row(self, items: list[SubmissionStatusRow]) -> RowButton:
@@ -497,7 +497,7 @@ class StudentDashboard(DashboardPage):
             accessible_name=_("New reply: {title}, {about}").format(title=title, about=subject),
             wrap=True,
             on_click=lambda: self.navigate_to(
-                "questions", 0, _("Discussions"), item.item if item.to_class else item.question
+                "questions", 0, _("Messages"), item.item if item.to_class else item.question
             ),
         )
 

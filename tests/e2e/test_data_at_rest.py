@@ -9,9 +9,9 @@ from pathlib import Path
 
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, extensions
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.grading import comment_bank, grades, returned_files
+from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
@@ -81,13 +81,11 @@ async def simulate_school_day(classroom: Classroom, student: Session, folder: Pa
     )
     await comment_bank.save_comment(instructor, course=classroom.course, text=texts["a comment of the bank"])
     question_text = texts["a question to the instructor"]
-    question = (
-        await discussions.ask_instructor(student, course=classroom.course, text=question_text)
-    ).record_id
-    await eventually(lambda: discussions.list_course_threads(instructor))
-    await discussions.post_reply(instructor, question=question, text=texts["the reply"])
+    question = (await threads.ask_instructor(student, course=classroom.course, text=question_text)).record_id
+    await eventually(lambda: threads.list_course_threads(instructor))
+    await threads.post_reply(instructor, question=question, text=texts["the reply"])
     answer = texts["an answer to the class"]
-    await discussions.publish_class_answer(
+    await threads.publish_class_answer(
         instructor, course=classroom.course, title="What do we need?", text=answer
     )
     content = Announcement("Outing", texts["an announcement"])

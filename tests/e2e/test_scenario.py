@@ -11,7 +11,7 @@ import pytest
 
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.system.subprocesses import subprocess_environment
-from tests.e2e.scenario import discussion_steps, grading_steps, relevance_steps, tutor_steps
+from tests.e2e.scenario import grading_steps, message_steps, relevance_steps, tutor_steps
 from tests.e2e.scenario.language_model import can_generate
 from tests.e2e.scenario.submission_steps import FIRST_FILE
 from tests.support import disk_scan
@@ -76,7 +76,7 @@ def _secrets(pdf: Path) -> dict[str, bytes]:
         tutor_steps.QUESTION,
         relevance_steps.TO_INSTRUCTOR,
         relevance_steps.FROM_ZOFIA,
-        discussion_steps.REPLY,
+        message_steps.REPLY,
     )
     secrets = {text: text.encode() for text in (*feedback, *(text[:30] for text in private))}
     return {**secrets, "file name": pdf.name.encode(), **disk_scan.samples(pdf.name, pdf.read_bytes()[512:])}

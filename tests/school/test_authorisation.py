@@ -55,14 +55,6 @@ from lms_desktop.school.courses.sections import (
     SectionRemove,
 )
 from lms_desktop.school.courses.year_end import YearEnd
-from lms_desktop.school.discussions.discussions import (
-    ClassAnswer,
-    ClassAnswerWithdraw,
-    ReplySeen,
-    ThreadCreate,
-    ThreadPost,
-    ThreadResolve,
-)
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -84,6 +76,14 @@ from lms_desktop.school.machines.machines import (
     MachineUpdate,
     TokenAdd,
     TokenRevoke,
+)
+from lms_desktop.school.messages.threads import (
+    ClassAnswer,
+    ClassAnswerWithdraw,
+    ReplySeen,
+    ThreadCreate,
+    ThreadPost,
+    ThreadResolve,
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.appearance import AppearanceSet

@@ -12,10 +12,10 @@ from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.courses.materials import Material, MaterialEdit, MaterialRead
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket
-from lms_desktop.school.discussions.discussions import Citation, ClassAnswer, ThreadCreate, ThreadPost
 from lms_desktop.school.grading import grades
 from lms_desktop.school.grading.grades import GradeCorrect
 from lms_desktop.school.machines import machines
+from lms_desktop.school.messages.threads import Citation, ClassAnswer, ThreadCreate, ThreadPost
 from lms_desktop.school.people import people
 from lms_desktop.school.people.people import PersonInvite, Role
 from lms_desktop.school.queries import QUERIES, IdFilter

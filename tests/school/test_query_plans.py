@@ -8,10 +8,10 @@ import pytest
 from lms_desktop.school import records, revisions, rules
 from lms_desktop.school.audit import audit, rejections
 from lms_desktop.school.courses import announcements, assignments, courses, drafts, materials, overrides
-from lms_desktop.school.discussions import discussions
 from lms_desktop.school.gradebook import gradebook
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
+from lms_desktop.school.messages import threads
 from lms_desktop.school.quizzes import quizzes
 from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
 from lms_desktop.school.tutor import tutor
@@ -25,13 +25,13 @@ SMALL_TABLES = {
 }  # machines, and one count of all people
 INTERMEDIATE_RESULTS = ("u", "f", "taught", "json_each", "(subquery", "CONSTANT")
 QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
-    (discussions.list_threads, (1, 1)),
-    (discussions.list_student_threads, (1,)),
-    (discussions.get_thread, (1,)),
-    (discussions.list_posts, (1,)),
-    (discussions.list_class_answers, (1, 1)),
-    (discussions.list_unanswered_counts, (1,)),
-    (discussions.list_unread_replies, (1,)),
+    (threads.list_threads, (1, 1)),
+    (threads.list_student_threads, (1,)),
+    (threads.get_thread, (1,)),
+    (threads.list_posts, (1,)),
+    (threads.list_class_answers, (1, 1)),
+    (threads.list_unanswered_counts, (1,)),
+    (threads.list_unread_replies, (1,)),
     (tutor.list_tutor_settings, (1,)),
     (tutor.get_tutor_policy, (1, 1, 1)),
     (tutor.list_course_exchanges, (1, 1, 0)),
@@ -131,7 +131,7 @@ def test_accommodations_use_an_automatic_index(
 
 
 @pytest.mark.parametrize(
-    ("query", "arguments"), [(discussions.list_threads, (1, 1)), (discussions.list_student_threads, (1,))]
+    ("query", "arguments"), [(threads.list_threads, (1, 1)), (threads.list_student_threads, (1,))]
 )
 def test_thread_selection_uses_covering_index(
     db: sqlite3.Connection, query: Query, arguments: tuple[int, ...]

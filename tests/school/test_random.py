@@ -13,9 +13,9 @@ import pytest
 from lms_desktop.school import limits
 from lms_desktop.school.courses.announcements import AnnouncementSeen
 from lms_desktop.school.courses.materials import MaterialRead
-from lms_desktop.school.discussions.discussions import ReplySeen, ThreadCreate
 from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.machines.lifecycle import RulesUpgrade
+from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw

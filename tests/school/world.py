@@ -40,7 +40,6 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.courses.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
-from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.grading.grades import GradeDraft, GradeRelease, GradeWrappedKey
@@ -52,6 +51,7 @@ from lms_desktop.school.machines import (
 )
 from lms_desktop.school.machines.lifecycle import SchoolRecovery
 from lms_desktop.school.machines.machines import MachineJoin, MachineRegistration, TokenAdd
+from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import people
 from lms_desktop.school.people.people import InvitationAccept, PersonAdd, PersonRename, Role
@@ -486,7 +486,7 @@ class World:
         """Build a valid claim for a lost submission."""
         return receipt_verification.claim_from_receipt(self.make_lost_receipt(student, name, assignment))
 
-    # Tutor and discussions.
+    # Tutor and messages.
 
     def make_exchange(
         self, course: int, assignment: int | None = None, conversation: bytes = bytes(16)

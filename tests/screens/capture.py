@@ -42,13 +42,13 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState, QuorumShortfall
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
-from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.trust.keyring import generate_invitation_code
 from lms_desktop.views.courses.dialogs import CourseDialog
-from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog, PairingCodeDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
+from lms_desktop.views.messages.reply_form import PagePickerDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog
 from lms_desktop.views.people.roster_import import ImportRosterDialog
@@ -268,7 +268,7 @@ async def capture_tutor(camera: Camera, window: AppWindow, route: Route, materia
     page.new_conversation()
 
 
-async def capture_staff_discussions(camera: Camera, window: AppWindow, course: int, title: str) -> None:
+async def capture_staff_messages(camera: Camera, window: AppWindow, course: int, title: str) -> None:
     """Capture the instructor's discussions and tutor settings."""
     assert window.shell is not None
     await camera.capture_page("staff-discussions-empty", window, Route("staff_questions"))
@@ -400,7 +400,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await material_screens(camera, school, window)
     await plan_screens(camera, school, window)
     await workspace_screens(camera, school, window, first.course)
-    await capture_staff_discussions(camera, window, first.course, page.row.content.title)
+    await capture_staff_messages(camera, window, first.course, page.row.content.title)
     await window.shutdown()
     window.close()
 

@@ -16,8 +16,8 @@ from lms_desktop.client.encryption import (
     QuestionContent,
     SubmissionContent,
 )
-from lms_desktop.school.discussions.discussions import Citation
 from lms_desktop.school.grading.comment_bank import BankComment
+from lms_desktop.school.messages.threads import Citation
 from lms_desktop.trust import genesis, item_encryption, keyring, manifest, receipts, tutor_messages
 from lms_desktop.trust.envelope import (
     ZERO_HASH,

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
+from lms_desktop.client.messages.threads import MessageThread, Post, PublishedAnswer, ThreadSummary
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
-from lms_desktop.school.discussions.discussions import ThreadState
 from lms_desktop.school.machines import lifecycle
+from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.text.tracebacks import Traceback
 from lms_desktop.trust.tutor_messages import AnswerStatus
@@ -226,7 +226,7 @@ def card(number: int = 21, **changes: object) -> ThreadSummary:
     return ThreadSummary(**{name: (fields | changes).get(name) for name in ThreadSummary.__struct_fields__})
 
 
-def thread(question: ThreadSummary | None = None, *, answered: bool = False) -> DiscussionThread:
+def thread(question: ThreadSummary | None = None, *, answered: bool = False) -> MessageThread:
     question_card = question or card()
     posts = [
         Post(None, question_card.author, question_card.name, False, NOW, question_card.text, (source(),))
@@ -234,7 +234,7 @@ def thread(question: ThreadSummary | None = None, *, answered: bool = False) -> 
     if answered:
         text = "Yes, but say which of the two your search finds. See the page for why."
         posts.append(Post(31, 3, "Omar Haddad", True, NOW + 60_000, text, (source(page=2, quote=""),)))
-    return DiscussionThread(question_card, tuple(posts), (exchange(), exchange("why?")), is_staff=True)
+    return MessageThread(question_card, tuple(posts), (exchange(), exchange("why?")), is_staff=True)
 
 
 def class_answer(number: int = 41, **changes: object) -> PublishedAnswer:

@@ -36,13 +36,13 @@ from lms_desktop.views.courses.posting import PostDialog, PostedItem
 from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
-from lms_desktop.views.discussions.reply_form import PagePickerDialog
 from lms_desktop.views.machines.machine_dialogs import (
     LabShutdownDialog,
     ProvisioningDialog,
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.messages.reply_form import PagePickerDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog, EditPersonDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import announcements, course, drafts, extensions
-from lms_desktop.client.discussions.discussions import list_course_threads
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.returned_files import upload_returned_files
+from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.tutor.safety import get_safety_message
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType

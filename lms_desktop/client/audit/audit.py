@@ -36,7 +36,7 @@ CATEGORIES = {
     N_("Reading activity"): (140, 159),
     N_("School"): (160, 179),
     N_("Tutor"): (180, 199),
-    N_("Discussions"): (200, 219),
+    N_("Messages"): (200, 219),
     N_("Announcements"): (220, 239),
     N_("Other course records"): (300, 319),
 }

@@ -11,9 +11,9 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries
-from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
+from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission

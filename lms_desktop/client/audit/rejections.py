@@ -15,8 +15,8 @@ from lms_desktop.school.audit.rejections import (
     SubmissionDismiss,
     UnsentWorkReport,
 )
-from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
+from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.records import OwnRecordSave
 from lms_desktop.school.rules import COMMAND_SPECS

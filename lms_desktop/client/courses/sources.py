@@ -11,7 +11,7 @@ from lms_desktop.file_types import file_extension, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.sections import get_section
-from lms_desktop.school.discussions.discussions import Citation
+from lms_desktop.school.messages.threads import Citation
 from lms_desktop.school.tutor.tutor import DocumentKind, DocumentRow, list_course_documents
 from lms_desktop.text.subtitles import format_offset
 

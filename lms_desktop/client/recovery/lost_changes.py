@@ -26,9 +26,9 @@ from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, Cou
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
-from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
+from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
 from lms_desktop.school.rules import COMMAND_SPECS

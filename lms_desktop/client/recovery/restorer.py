@@ -38,7 +38,6 @@ from lms_desktop.school.courses.drafts import (
     list_drafts,
 )
 from lms_desktop.school.courses.overrides import Override
-from lms_desktop.school.discussions.discussions import ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -49,6 +48,7 @@ from lms_desktop.school.grading.grades import (
     list_assignment_grades,
 )
 from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session

@@ -25,7 +25,7 @@ from lms_desktop.school import (
     registry,  # noqa: F401  # registers every kind of command
 )
 from lms_desktop.school.audit.audit import AuditFilter, list_audit_entries
-from lms_desktop.school.discussions.discussions import ThreadPost, get_thread
+from lms_desktop.school.messages.threads import ThreadPost, get_thread
 from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int

@@ -59,8 +59,8 @@ class GroupRewrap(Command):
 _ITEM_CHANGES = {
     "grade": Changes.GRADES,
     "exchange": Changes.TUTOR,
-    "question": Changes.DISCUSSIONS,
-    "post": Changes.DISCUSSIONS,
+    "question": Changes.MESSAGES,
+    "post": Changes.MESSAGES,
 }
 
 

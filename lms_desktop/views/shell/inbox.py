@@ -69,7 +69,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         case InboxKind.CONFLICT:
             return _route_for_conflict(item, role)
     assignment = Route("assignment", item.number, item.subtitle)
-    question = Route("questions", 0, _("Discussions"), item.number)
+    question = Route("questions", 0, _("Messages"), item.number)
     grading = Route("grading", item.number, item.subtitle, item.student)
     return {
         InboxKind.ASSIGNMENT: assignment,
@@ -78,7 +78,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),
         InboxKind.REPLY: question,
         InboxKind.CLASS_ANSWER: question,
-        InboxKind.QUESTION: Route("staff_questions", 0, _("Discussions"), item.number),
+        InboxKind.QUESTION: Route("staff_questions", 0, _("Messages"), item.number),
         InboxKind.LATE: grading,
         InboxKind.HELD: grading,
         InboxKind.REJECTED_WORK: grading if item.number else None,

@@ -14,12 +14,12 @@ from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.change_filter import ChangeFilter
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.courses.course import activate_courses
-from lms_desktop.client.discussions import discussions as discussions_api
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import set_cluster_clock_offset
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home_access.devices import refresh_pins
 from lms_desktop.client.link import ConnectionChanged, Event
+from lms_desktop.client.messages import threads as threads_api
 from lms_desktop.client.people.appearance import load_appearance
 from lms_desktop.client.recovery import lost_changes as lost_changes
 from lms_desktop.client.session import Role, Session
@@ -505,11 +505,11 @@ class Shell(QWidget):
         if self.session.person.role == Role.STUDENT:
             grades = sum(item.kind == inbox_api.InboxKind.FEEDBACK for item in self.inbox)
             self.sidebar.set_badge("grades", grades, _("unread"))
-            counts = await discussions_api.load_counts(self.session)
+            counts = await threads_api.load_counts(self.session)
             self.sidebar.set_badge("questions", counts.unread, _("unread"))
             self.tasks.start(self._recover_lost_submissions())
         else:
-            counts = await discussions_api.load_counts(self.session)
+            counts = await threads_api.load_counts(self.session)
             self.sidebar.set_badge("staff_questions", counts.unanswered, _("unanswered"))
             self.tasks.start(self.context.rewrapper.run())
         await self._count_lost_changes()

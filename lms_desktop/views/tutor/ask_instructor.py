@@ -5,8 +5,8 @@ from __future__ import annotations
 from PySide6.QtWidgets import QCheckBox, QPlainTextEdit, QWidget
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions import discussions as api
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.messages import threads as api
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
@@ -137,6 +137,6 @@ class AskInstructorDialog(Dialog):
             else _("Question sent to your instructor")
         )
         action = ToastAction(
-            _("View my questions"), lambda: self._context.navigate(Route("questions", 0, _("Discussions")))
+            _("View my questions"), lambda: self._context.navigate(Route("questions", 0, _("Messages")))
         )
         self.messages.success(message, action=action)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.discussions import discussions as api
+from lms_desktop.client.messages import threads as api
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext

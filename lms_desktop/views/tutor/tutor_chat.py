@@ -10,10 +10,10 @@ from PySide6.QtWidgets import QMenu, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions import discussions as discussions_api
-from lms_desktop.client.discussions.discussions import PublishedAnswer, find_similar_answers
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_time_ago, now_ms
+from lms_desktop.client.messages import threads as threads_api
+from lms_desktop.client.messages.threads import PublishedAnswer, find_similar_answers
 from lms_desktop.client.session import Role
 from lms_desktop.client.tutor import conversations as conversations_api
 from lms_desktop.client.tutor import safety
@@ -76,7 +76,7 @@ class TutorChatPage(Page):
     The route's `key` is the course and its `item` the assignment, if any.
     """
 
-    reload_on = Changes.TUTOR | Changes.DISCUSSIONS | Changes.MATERIALS | Changes.ASSIGNMENTS
+    reload_on = Changes.TUTOR | Changes.MESSAGES | Changes.MATERIALS | Changes.ASSIGNMENTS
     shortcut_help = (
         ("Enter", N_("Ask")),
         ("Shift+Enter", N_("New line")),
@@ -265,7 +265,7 @@ class TutorChatPage(Page):
         self._history = await conversations_api.list_own_conversations(
             self.session, course=self._course, assignment=self._assignment
         )
-        self._answers = await discussions_api.list_class_answers(self.session, course=self._course)
+        self._answers = await threads_api.list_class_answers(self.session, course=self._course)
         setting = await settings_api.get_effective_setting(
             self.session, course=self._course, assignment=self._assignment
         )
@@ -576,7 +576,7 @@ class TutorChatPage(Page):
                     leading=IconLabel("check-circle", "success", 18),
                     accessible_name=_("Answered for the class: {title}").format(title=answer.title),
                     on_click=lambda answer=answer: self.context.navigate(
-                        Route("questions", 0, _("Discussions"), answer.answer)
+                        Route("questions", 0, _("Messages"), answer.answer)
                     ),
                 )
             )

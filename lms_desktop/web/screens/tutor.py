@@ -8,9 +8,9 @@ from typing import Final
 
 from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions.discussions import ask_instructor
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.chat import (
     DEFERRED_MESSAGE,

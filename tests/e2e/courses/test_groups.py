@@ -10,11 +10,11 @@ import pytest
 from lms_desktop.client.courses import extensions, staff
 from lms_desktop.client.courses.course import load_course_details
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
@@ -85,7 +85,7 @@ def test_assistant_reads_grades_and_replies_only_within_their_group(tmp_path: Pa
             await save_group(classroom, instructor, [mia], [tom])
             assignment = await submitted_assignment(classroom)
             for student in (mia, yusuf):
-                await discussions.ask_instructor(student, course=course, text=f"From {student.person.name}")
+                await threads.ask_instructor(student, course=course, text=f"From {student.person.name}")
             for assignment_id in (before, assignment):
                 assert await readable_usernames(tom, assignment_id) == {"mia"}
                 assert await readable_usernames(instructor, assignment_id) == {"mia", "yusuf"}
@@ -98,10 +98,10 @@ def test_assistant_reads_grades_and_replies_only_within_their_group(tmp_path: Pa
             (row,) = (await grades.load_grading_list(tom, assignment=assignment)).rows
             await grades.save_grade_draft(tom, assignment=assignment, row=row, points=1500, feedback="Good.")
             await grades.release_grades(tom, preview=await grades.preview_release(tom, assignment=assignment))
-            (card,) = await discussions.list_course_threads(tom)
+            (card,) = await threads.list_course_threads(tom)
             assert card.text == "From Mia Larsen"
-            await discussions.post_reply(tom, question=card.question, text="On Friday.")
-            thread = await discussions.load_thread(instructor, question=card.question)
+            await threads.post_reply(tom, question=card.question, text="On Friday.")
+            thread = await threads.load_thread(instructor, question=card.question)
             assert [post.text for post in thread.posts] == ["From Mia Larsen", "On Friday."]
             mias, yusufs = (await grades.load_grading_list(instructor, assignment=assignment)).rows
             assert (mias.released_grade, yusufs.released_grade) == (GradeContent(1500, "Good."), None)

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.machines import diagnostics, machines
+from lms_desktop.client.messages import threads
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from tests.client import pdfs
@@ -66,7 +66,7 @@ def test_doctor_diagnoses_cluster_and_logs_contain_no_personal_data(tmp_path: Pa
             work = tmp_path / "Zebedee's private essay.pdf"
             work.write_bytes(pdfs.sample(tmp_path).read_bytes())
             await submit_file(student, classroom.assignment, work)
-            await discussions.ask_instructor(student, course=classroom.course, text=QUESTION)
+            await threads.ask_instructor(student, course=classroom.course, text=QUESTION)
             unauthorized = machines.set_storage_node(student, machine=2, storage_node=False)
             with pytest.raises(Exception, match="administrator"):
                 await unauthorized

@@ -7,11 +7,11 @@ import pytest
 
 from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, extensions, staff
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import CannotDecryptError, SignInError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
+from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
@@ -82,9 +82,7 @@ def test_reinvited_student_regains_earlier_items_after_rewrap(
             )
             await submit_file(before, released, file)
             await submit_file(before, drafted, file)
-            question = await discussions.ask_instructor(
-                before, course=classroom.course, text="Why does it end?"
-            )
+            question = await threads.ask_instructor(before, course=classroom.course, text="Why does it end?")
             await extensions.grant_extension(
                 classroom.instructor,
                 assignment=drafted,
@@ -97,12 +95,10 @@ def test_reinvited_student_regains_earlier_items_after_rewrap(
             )
 
             async def arrived() -> bool:
-                return bool(
-                    await discussions.list_course_threads(classroom.instructor, course=classroom.course)
-                )
+                return bool(await threads.list_course_threads(classroom.instructor, course=classroom.course))
 
             await eventually(arrived)
-            await discussions.post_reply(classroom.instructor, question=question.record_id, text="It halves.")
+            await threads.post_reply(classroom.instructor, question=question.record_id, text="It halves.")
             await grade(classroom.instructor, released, 1500, release=True)
             await grade(classroom.instructor, drafted, 900, release=False)
             colleague = await add_colleague(classroom)
@@ -155,7 +151,7 @@ def test_reinvited_student_regains_earlier_items_after_rewrap(
                 return page.extension_reason == "A broken wrist"
 
             await eventually(extended)
-            thread = await discussions.load_thread(student, question=question.record_id)
+            thread = await threads.load_thread(student, question=question.record_id)
             assert [post.text for post in thread.posts] == ["Why does it end?", "It halves."]
 
             await grades.release_grades(

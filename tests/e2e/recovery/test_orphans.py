@@ -28,9 +28,9 @@ from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol, list_members
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.courses.materials import list_materials
-from lms_desktop.school.discussions.discussions import list_posts, list_student_threads
 from lms_desktop.school.grading.grades import GradeDraft
 from lms_desktop.school.limits import MAX_NUMBER
+from lms_desktop.school.messages.threads import list_posts, list_student_threads
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Trait
 from lms_desktop.text.markdown import IMAGE_URL

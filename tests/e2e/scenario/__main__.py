@@ -20,8 +20,8 @@ from dataclasses import asdict
 from pathlib import Path
 
 from lms_desktop.client.errors import ClientError
-from tests.e2e.scenario.discussion_steps import reply, switch_off
 from tests.e2e.scenario.grading_steps import grade
+from tests.e2e.scenario.message_steps import reply, switch_off
 from tests.e2e.scenario.power_failure_steps import kill_all
 from tests.e2e.scenario.relevance_steps import decline
 from tests.e2e.scenario.setup_steps import add_people, create_school, fill_course

@@ -5,8 +5,8 @@ import hashlib
 from functools import partial
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.grading import grades
+from lms_desktop.client.messages import threads
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.cluster import poll_until, verify_on
@@ -17,8 +17,8 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.courses.materials import get_material
 from tests.e2e.lab import has_blob, read_single_file, sha256_of
-from tests.e2e.scenario.discussion_steps import REPLY
 from tests.e2e.scenario.grading_steps import GRADES, REGRADED
+from tests.e2e.scenario.message_steps import REPLY
 from tests.e2e.scenario.relevance_steps import TO_INSTRUCTOR
 from tests.e2e.scenario.setup_steps import MATERIAL, TASK
 from tests.e2e.scenario.state import ScenarioState, expect
@@ -65,7 +65,7 @@ async def _check_records(scenario: ScenarioState) -> None:
 
 async def _check_discussion(scenario: ScenarioState) -> None:
     """Check the question, its reply and the attached tutor conversation."""
-    thread = await discussions.load_thread(scenario.sessions[MIA], question=scenario.question)
+    thread = await threads.load_thread(scenario.sessions[MIA], question=scenario.question)
     texts = [post.text for post in thread.posts]
     expect(texts == [TO_INSTRUCTOR, REPLY], "The question and its reply are not what they were.")
     problems = [exchange.error for exchange in thread.conversation if exchange.error]

@@ -1,13 +1,13 @@
 """Step 9: the tutor declines off-topic questions, and the student escalates to the instructor."""
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.messages import threads
 from lms_desktop.client.tutor import conversations, tutor
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
-from lms_desktop.school.discussions.discussions import get_thread
+from lms_desktop.school.messages.threads import get_thread
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
 from tests.e2e.scenario.submission_steps import MIA, YUSUF, ZOFIA
@@ -37,7 +37,7 @@ async def decline(scenario: ScenarioState) -> None:
     expect(confirmed.status is AnswerStatus.ANSWERED, "A confirmed question is not answered.")
     on_topic = await ask(scenario, mia, QUESTION, step="9 before the instructor", conversation=name)
 
-    sent = await discussions.ask_instructor(
+    sent = await threads.ask_instructor(
         mia,
         course=scenario.course,
         assignment=scenario.assignment,
@@ -52,7 +52,7 @@ async def decline(scenario: ScenarioState) -> None:
     )
     expect(saved.stat().st_size > 0, "The conversation cannot be saved.")
     zofia = await scenario.sign_in(ZOFIA, scenario.machines["A"])
-    await discussions.ask_instructor(
+    await threads.ask_instructor(
         zofia, course=scenario.course, assignment=scenario.assignment, text=FROM_ZOFIA
     )
 
@@ -64,7 +64,7 @@ async def _check_private_to_staff(scenario: ScenarioState, question: int, pages:
         return bool(await instructor.query(get_thread, question))
 
     await poll_until(arrived, "The question did not reach the instructor's machine.")
-    thread = await discussions.load_thread(instructor, question=question)
+    thread = await threads.load_thread(instructor, question=question)
     (post,) = thread.posts
     expect(post.text == TO_INSTRUCTOR, "The instructor reads another question.")
     expect([page.quote for page in post.pages] == [page.quote for page in pages], "The cited pages are lost.")
@@ -75,7 +75,7 @@ async def _check_private_to_staff(scenario: ScenarioState, question: int, pages:
     )
     other = await scenario.sign_in(YUSUF, scenario.machines["B"])
     try:
-        await discussions.load_thread(other, question=question)
+        await threads.load_thread(other, question=question)
     except InvalidInputError:
         pass
     else:

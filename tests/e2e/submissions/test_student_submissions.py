@@ -11,11 +11,11 @@ import pytest
 
 from lms_desktop.client import search
 from lms_desktop.client.courses import announcements, extensions
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.grading import grades
+from lms_desktop.client.messages import threads
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import due_dates, my_submissions, receipts, submit, temp_files
 from lms_desktop.client.submissions.student_assignment import load_assignment_details, unsubmit
@@ -170,7 +170,7 @@ def test_submission_history_is_listed_and_exported(classroom: Classroom, tmp_pat
 def test_search_finds_discussions_only_for_those_who_can_decrypt_them(classroom: Classroom) -> None:
     async def run() -> None:
         student, other = classroom.students
-        await discussions.ask_instructor(
+        await threads.ask_instructor(
             student, course=classroom.course, text="Why does the Überlauf happen in <b>line</b> 3?"
         )
         await announcements.publish(

@@ -16,13 +16,13 @@ from lms_desktop.client.courses import copy, course
 from lms_desktop.client.courses.extensions import accept_held_submission, build_override, grant_extension
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.discussions.discussions import ask_instructor
 from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.machines import machines, restore, setup
+from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.collecting import load_attempt_histories

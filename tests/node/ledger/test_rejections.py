@@ -29,8 +29,8 @@ from lms_desktop.school.courses.assignments import (
 )
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
-from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.grading.grades import GradeDraft, GradeFile
+from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.erasures import get_erasure_stamp, scheduled_erasures

@@ -12,8 +12,8 @@ from lms_desktop.school.audit.audit import Purge, last_erasure_time
 from lms_desktop.school.audit.rejections import record_rejection
 from lms_desktop.school.courses.announcements import AnnouncementWithdraw
 from lms_desktop.school.courses.assignments import AssignmentClose
-from lms_desktop.school.discussions.discussions import ClassAnswer
 from lms_desktop.school.grading.rewrap import StudentRewrap
+from lms_desktop.school.messages.threads import ClassAnswer
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.erasures import ErasureStampRow, erasure_mark, get_erasure_stamp
 from lms_desktop.school.people.people import PersonRename

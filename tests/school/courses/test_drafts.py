@@ -21,8 +21,8 @@ from lms_desktop.school.courses.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.courses.materials import Material, MaterialPublish, MaterialRead
-from lms_desktop.school.discussions.discussions import ThreadCreate
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.messages.threads import ThreadCreate
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive
 from lms_desktop.school.records import RecordSave

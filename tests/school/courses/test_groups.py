@@ -12,12 +12,12 @@ from lms_desktop.school.courses.courses import (
     CourseUnenrol,
     GroupKeyGeneration,
 )
-from lms_desktop.school.discussions import discussions
-from lms_desktop.school.discussions.discussions import ThreadPost
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading import rewrap
 from lms_desktop.school.grading.grades import GradeDraft, GradeRelease, GradeWrappedKey
 from lms_desktop.school.grading.rewrap import GroupRewrap, ItemWrappedKey
+from lms_desktop.school.messages import threads
+from lms_desktop.school.messages.threads import ThreadPost
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetRole, Role
 from lms_desktop.school.submissions import submission_status, submissions
@@ -57,7 +57,7 @@ def visible_students(school: GroupedClassroom, person: int) -> Iterator[list[str
     yield [row.name for row in submission_status.list_assignment_statuses(db, school.assignment, person)]
     yield [row.name for row in submission_status.list_missing_submissions(db, person, START + 5 * DAY)]
     yield [row.name for row in submission_status.list_course_progress(db, course, person)]
-    yield sorted(row.name for row in discussions.list_threads(db, course, person))
+    yield sorted(row.name for row in threads.list_threads(db, course, person))
     yield sorted(row.name for row in tutor.list_course_exchanges(db, course, person, 0))
 
 
@@ -70,7 +70,7 @@ def test_assistant_sees_own_group_and_instructor_sees_all(school: GroupedClassro
         assert [row.enrolled for row in submission_status.list_grading_summaries(db, person)] == [count] * (
             count > 0
         )
-        assert discussions.get_discussion_counts(db, person)[0].unanswered == 2 * count
+        assert threads.get_discussion_counts(db, person)[0].unanswered == 2 * count
     (row,) = courses.list_courses(db, school.assistant)
     assert (row.is_staff, row.is_assistant, row.teaches) == (False, True, True)
 

@@ -6,7 +6,6 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school.courses.courses import CourseArchive, CourseSetStaff, CourseUnenrol
-from lms_desktop.school.discussions.discussions import ThreadPost
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading import grades, rewrap
 from lms_desktop.school.grading.grades import GradeCorrect
@@ -17,6 +16,7 @@ from lms_desktop.school.grading.rewrap import (
     StaleStudentRow,
     StudentRewrap,
 )
+from lms_desktop.school.messages.threads import ThreadPost
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonInvite, PersonSetRole, Role
 from lms_desktop.school.submissions import submissions

@@ -15,9 +15,9 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
-from tests.support.small_school.discussions import seed_discussions
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.item_bank import seed_item_bank
+from tests.support.small_school.messages import seed_messages
 from tests.support.small_school.rubric import grade_sample
 
 
@@ -38,7 +38,7 @@ async def seed_small_school(school: DemoSchool) -> int:
     members = [student.person.number for student in students]
     cohort = await cohorts.save_cohort(administrator, title="10A", added=members)
     await cohorts.link_cohort(instructor, course=first_course, cohort=cohort)
-    await seed_discussions(instructor, students, first_course, first_assignment)
+    await seed_messages(instructor, students, first_course, first_assignment)
     for session in (administrator, instructor, *students):
         session.sign_out()
     return first_course

@@ -14,12 +14,12 @@ import msgspec
 from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course, drafts
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.messages import threads
 from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -114,9 +114,7 @@ async def _course_content(staff: Session, ids: dict[str, int]) -> dict[str, Any]
             draft.content.title for draft in await drafts.list_drafts(staff, course=ids["course"])
         ),
         "questions": {item.body.kind(): _hash(encode(item)) for item in bank.items.values()},
-        "thread": [
-            post.text for post in (await discussions.load_thread(staff, question=ids["thread"])).posts
-        ],
+        "thread": [post.text for post in (await threads.load_thread(staff, question=ids["thread"])).posts],
         "tutor": [exchange.text for exchange in await list_course_exchanges(staff, course=ids["course"])],
     }
     for name, kind in RECORD_TYPES.items():

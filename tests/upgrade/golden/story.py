@@ -23,7 +23,6 @@ from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.gradebook import grade_transfers, reports
@@ -35,6 +34,7 @@ from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.home_access import devices
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -297,15 +297,13 @@ class Story:
     async def _discuss(self) -> None:
         staff = self.staff
         thread = self.ids["thread"] = (
-            await discussions.ask_instructor(self.mia, course=self.course, text="By hand?")
+            await threads.ask_instructor(self.mia, course=self.course, text="By hand?")
         ).record_id
-        reply = await discussions.post_reply(staff, question=thread, text="Yes.")
-        await discussions.mark_read(self.mia, item=reply.record_id)
-        await discussions.set_resolved(staff, question=thread)
-        answer = await discussions.publish_class_answer(
-            staff, course=self.course, title="By hand?", text="Yes."
-        )
-        await discussions.unpublish_class_answer(staff, answer=answer.record_id)
+        reply = await threads.post_reply(staff, question=thread, text="Yes.")
+        await threads.mark_read(self.mia, item=reply.record_id)
+        await threads.set_resolved(staff, question=thread)
+        answer = await threads.publish_class_answer(staff, course=self.course, title="By hand?", text="Yes.")
+        await threads.unpublish_class_answer(staff, answer=answer.record_id)
 
     async def _ask_tutor(self) -> None:
         """Sign the answer in the node's place, so that no model is needed."""
@@ -419,7 +417,7 @@ class Story:
         staff = self.staff
         key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(practice=True)), {1: GUIDED}, b"secret")
         assignment = await publishing.publish_quiz(staff, self.course, self._assignment("Practice"), key)
-        await discussions.ask_instructor(
+        await threads.ask_instructor(
             self.mia, course=self.course, assignment=assignment, text="Hint 1 is unclear.", quiz_item=0
         )
         quiz = await publishing.load_quiz(staff, assignment)

@@ -10,7 +10,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.discussions import discussions
+from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role
@@ -79,7 +79,7 @@ def test_assistant_views_grades_and_answers_only_own_group(
         session = student.window.session
         student.run(eventually(partial(session.query, get_assignment, assignment)))
         student.run(submit_file(session, assignment, WORK))
-        student.run(discussions.ask_instructor(session, course=course, text=f"From {session.person.name}"))
+        student.run(threads.ask_instructor(session, course=course, text=f"From {session.person.name}"))
 
     tilda: Actor = open_app("A").sign_in(assistant)
     tilda.window.shell.navigate(Route("course", course))

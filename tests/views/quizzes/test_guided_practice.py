@@ -12,8 +12,8 @@ from lms_desktop.assessment.items import PracticeHint, QuizItem
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.discussions.discussions import list_course_threads
 from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper, replace_answer_key
 from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session

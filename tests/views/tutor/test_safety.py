@@ -4,8 +4,8 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.messages import threads
 from lms_desktop.client.tutor import conversations, tutor_settings
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.protocol.local import AskTutor, CheckSafety, GetCommand
@@ -43,12 +43,12 @@ def stored_row(actor: Actor) -> ExchangeRow:
 
 def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: Actor) -> None:
     session = mia.window.session
-    before = [card.question for card in mia.run(discussions.list_own_threads(session))]
+    before = [card.question for card in mia.run(threads.list_own_threads(session))]
     send(mia, INDIRECT)
     mia.wait_for_text(DEFAULT_SAFETY_MESSAGE)
     mia.wait_until(lambda: mia.page._chat.states[-1].exchange)
     assert "question about this course" not in mia.visible_text()
-    assert [card.question for card in mia.run(discussions.list_own_threads(session))] == before
+    assert [card.question for card in mia.run(threads.list_own_threads(session))] == before
     stored_row(mia)
     stored = mia.run(conversations.load_conversation(session, conversation=mia.page._chat.conversation))
     assert not state_from_exchange(stored.exchanges[0]).help_text
@@ -64,7 +64,7 @@ def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: 
     dialog.submit_button.click()
     mia.wait_until_closed("tell_instructor")
     mia.wait_for_text("Message sent.")
-    assert len(mia.run(discussions.list_own_threads(session))) == len(before) + 1
+    assert len(mia.run(threads.list_own_threads(session))) == len(before) + 1
 
 
 def test_the_stored_exchange_looks_like_any_off_topic_one(mia: Actor) -> None:

@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QApplication, QPushButton
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.sources import build_source, list_documents
-from lms_desktop.client.discussions import discussions as questions_api
+from lms_desktop.client.messages import threads as questions_api
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor.chat import ExchangeState, state_from_exchange
 from lms_desktop.school.courses.sections import Section

@@ -7,7 +7,7 @@ from msgspec import structs
 from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QLabel, QPushButton, QWidget
 
-from lms_desktop.client.discussions.discussions import find_similar_answers
+from lms_desktop.client.messages.threads import find_similar_answers
 from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor.chat import (
     ExchangePhase,

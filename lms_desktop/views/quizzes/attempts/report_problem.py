@@ -2,7 +2,7 @@
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.discussions.problem_reports import describe_question, report_problem
+from lms_desktop.client.messages.problem_reports import describe_question, report_problem
 from lms_desktop.client.tutor.practice import PracticeRound, QuizQuestion
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -51,6 +51,6 @@ class ReportProblemDialog(Dialog):
             else _("Report sent to your instructor")
         )
         action = ToastAction(
-            _("View my questions"), lambda: context.navigate(Route("questions", 0, _("Discussions")))
+            _("View my questions"), lambda: context.navigate(Route("questions", 0, _("Messages")))
         )
         self.messages.success(message, action=action)

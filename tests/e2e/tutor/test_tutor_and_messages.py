@@ -12,9 +12,9 @@ from pypdf import PdfReader
 
 from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, sources
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, TutorDisabledError
 from lms_desktop.client.machines import machines
+from lms_desktop.client.messages import threads
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import conversations, tutor, tutor_settings
 from lms_desktop.client.tutor.exchanges import Exchange
@@ -22,7 +22,7 @@ from lms_desktop.client.tutor.tutor import TutorAnswered, TutorFailed, TutorRequ
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.materials import Material
-from lms_desktop.school.discussions.discussions import ReplyRow, ThreadState
+from lms_desktop.school.messages.threads import ReplyRow, ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode, list_course_exchanges
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.chunking import normalize_whitespace
@@ -236,7 +236,7 @@ def test_discussion_is_private_to_staff_and_tracks_unread_replies(
         staff, (student, other) = classroom.instructor, classroom.students
         name = tutor.new_conversation_id()
         exchange = await await_answer(ask(classroom, conversation=name))
-        sent = await discussions.ask_instructor(
+        sent = await threads.ask_instructor(
             student,
             course=classroom.course,
             text="Which line?",
@@ -244,78 +244,76 @@ def test_discussion_is_private_to_staff_and_tracks_unread_replies(
             pages=exchange.sources,
         )
 
-        async def arrived() -> discussions.ThreadSummary | None:
+        async def arrived() -> threads.ThreadSummary | None:
             cards = (await dashboard.load_instructor_overview(staff)).unanswered
             return cards[0] if cards else None
 
         card = await eventually(arrived)
         assert (card.text, card.state, card.error) == ("Which line?", ThreadState.UNANSWERED, "")
-        assert (await discussions.load_counts(staff)).unanswered == 1
-        thread = await discussions.load_thread(staff, question=sent.record_id)
+        assert (await threads.load_counts(staff)).unanswered == 1
+        thread = await threads.load_thread(staff, question=sent.record_id)
         assert thread.conversation == (exchange,)
         assert [page.quote for page in thread.posts[0].pages] == [item.quote for item in exchange.sources]
         with pytest.raises(InvalidInputError):
-            await discussions.load_thread(other, question=sent.record_id)
+            await threads.load_thread(other, question=sent.record_id)
 
-        await discussions.post_reply(
+        await threads.post_reply(
             staff, question=sent.record_id, text="The first.", pages=exchange.sources[:1]
         )
-        assert (await discussions.load_counts(staff)).unanswered == 0
+        assert (await threads.load_counts(staff)).unanswered == 0
         (reply,) = await _wait_for_unread(student, 1)
         assert (reply.to_class, reply.question) == (False, sent.record_id)
         await _wait_for_unread(other, 0)
-        posts = (await discussions.load_thread(student, question=sent.record_id)).posts
+        posts = (await threads.load_thread(student, question=sent.record_id)).posts
         assert [(post.text, post.is_staff, post.unread) for post in posts] == [
             ("Which line?", False, False),
             ("The first.", True, True),
         ]
-        await discussions.mark_read(student, item=reply.item)
+        await threads.mark_read(student, item=reply.item)
         await _wait_for_unread(student, 0)
 
-        await discussions.post_reply(student, question=sent.record_id, text="And the second?")
+        await threads.post_reply(student, question=sent.record_id, text="And the second?")
 
         async def open_again() -> bool:
-            return (await discussions.load_counts(staff)).unanswered == 1
+            return (await threads.load_counts(staff)).unanswered == 1
 
         await eventually(open_again)
-        await discussions.publish_class_answer(
+        await threads.publish_class_answer(
             staff,
             course=classroom.course,
             question=sent.record_id,
             title="Which line?",
             text="The first alone.",
         )
-        assert (await discussions.load_counts(staff)).unanswered == 0
+        assert (await threads.load_counts(staff)).unanswered == 0
         for reader in (student, other):
             (answer,) = await _wait_for_unread(reader, 1)
             assert (answer.to_class, answer.title) == (True, "Which line?")
-            await discussions.mark_read(reader, item=answer.item)
+            await threads.mark_read(reader, item=answer.item)
             await _wait_for_unread(reader, 0)
-        pages = PdfReader(
-            io.BytesIO(await discussions.render_thread_pdf(student, question=sent.record_id))
-        ).pages
+        pages = PdfReader(io.BytesIO(await threads.render_thread_pdf(student, question=sent.record_id))).pages
         pdf_text = " ".join(" ".join(page.extract_text() for page in pages).split())
         offsets = [
             pdf_text.index(text) for text in ("The first.", "And the second?", "The first alone.", QUESTION)
         ]
         assert offsets == sorted(offsets)
 
-        more = await discussions.ask_instructor(other, course=classroom.course, text="Thanks!")
+        more = await threads.ask_instructor(other, course=classroom.course, text="Thanks!")
 
         async def known() -> bool:
-            cards = await discussions.list_course_threads(staff, course=classroom.course)
+            cards = await threads.list_course_threads(staff, course=classroom.course)
             return more.record_id in [item.question for item in cards]
 
         await eventually(known)
-        await discussions.set_resolved(staff, question=more.record_id)
-        assert (await discussions.load_counts(staff)).unanswered == 0
+        await threads.set_resolved(staff, question=more.record_id)
+        assert (await threads.load_counts(staff)).unanswered == 0
 
     asyncio.run(run())
 
 
 async def _wait_for_unread(student: Session, count: int) -> Sequence[ReplyRow]:
     async def probe() -> bool:
-        return (await discussions.load_counts(student)).unread == count
+        return (await threads.load_counts(student)).unread == count
 
     await eventually(probe)
     replies = (await dashboard.load_student_overview(student)).replies
@@ -370,12 +368,12 @@ def test_unenrolled_student_cannot_ask_or_read(classroom: Classroom) -> None:
                 )
             )
         assert caught.value.code == "not_allowed"
-        await discussions.publish_class_answer(
+        await threads.publish_class_answer(
             classroom.instructor, course=classroom.course, title="New", text="For the others."
         )
         await _wait_for_unread(classroom.students[0], 1)
         assert (await dashboard.load_student_overview(other)).replies == []
-        assert await discussions.list_class_answers(other) == ()
+        assert await threads.list_class_answers(other) == ()
         exchanges = await other.query(list_course_exchanges, classroom.course, 0, 0)
         opened = await conversations.decrypt_exchanges_as_staff(other, exchanges)
         assert opened

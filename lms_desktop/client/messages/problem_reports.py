@@ -6,8 +6,8 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
 from lms_desktop.assessment.walkthrough import Walkthrough
-from lms_desktop.client.discussions.discussions import ask_instructor
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.tutor.practice import QuizQuestion, plain_answer
 from lms_desktop.i18n import _

@@ -5,8 +5,8 @@ from msgspec.structs import replace
 
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import CourseArchive, CourseEnrol, CourseSetStaff, CourseUnenrol
-from lms_desktop.school.discussions import discussions
-from lms_desktop.school.discussions.discussions import (
+from lms_desktop.school.messages import threads
+from lms_desktop.school.messages.threads import (
     Citation,
     ClassAnswer,
     ClassAnswerWithdraw,
@@ -35,13 +35,13 @@ def _answer(class_: Classroom, question: int | None = None, title: str = "Why di
 
 
 def _state(class_: Classroom, question: int) -> tuple[int, int | None]:
-    (row,) = discussions.get_thread(class_.world.db, question)
+    (row,) = threads.get_thread(class_.world.db, question)
     return row.state, row.waiting
 
 
 def _unread(class_: Classroom, person: int) -> list[int]:
-    rows = discussions.list_unread_replies(class_.world.db, person)
-    (counts,) = discussions.get_discussion_counts(class_.world.db, person)
+    rows = threads.list_unread_replies(class_.world.db, person)
+    (counts,) = threads.get_discussion_counts(class_.world.db, person)
     assert counts.unread == len(rows)
     return [row.item for row in rows]
 
@@ -53,17 +53,17 @@ def test_new_thread_is_unanswered(classroom: Classroom) -> None:
     world = classroom.world
     command = ThreadCreate(classroom.course, classroom.assignment, b"c" * 16, CONTENT)
     applied = world.apply(classroom.ann, command)
-    assert applied.result.changes == Changes.DISCUSSIONS | Changes.AUDIT
-    (row,) = discussions.list_threads(world.db, classroom.course, classroom.instructor)
-    assert discussions.list_student_threads(world.db, classroom.ann) == [row]
+    assert applied.result.changes == Changes.MESSAGES | Changes.AUDIT
+    (row,) = threads.list_threads(world.db, classroom.course, classroom.instructor)
+    assert threads.list_student_threads(world.db, classroom.ann) == [row]
     assert (row.question, row.author, row.name) == (applied.context.record_id, classroom.ann, "Ann Lee")
     assert (row.course_title, row.assignment_title, row.conversation) == ("History", "Essay", b"c" * 16)
     assert (row.state, row.waiting, row.posts) == (ThreadState.UNANSWERED, world.now, 0)
     assert (row.last_timestamp, row.unread, row.student_wrapped_key) == (world.now, 0, b"student")
-    assert discussions.list_student_threads(world.db, classroom.bo) == []
-    (counts,) = discussions.get_discussion_counts(world.db, classroom.instructor)
+    assert threads.list_student_threads(world.db, classroom.bo) == []
+    (counts,) = threads.get_discussion_counts(world.db, classroom.instructor)
     assert counts.unanswered == 1
-    (other,) = discussions.get_discussion_counts(world.db, classroom.other_instructor)
+    (other,) = threads.get_discussion_counts(world.db, classroom.other_instructor)
     assert other.unanswered == 0
     (event,) = world.audit(1)
     assert event.message == "Ann Lee started a discussion in “History”."
@@ -109,9 +109,7 @@ def test_threads_per_student_are_limited(classroom: Classroom) -> None:
     more = ThreadCreate(classroom.course, None, None, CONTENT)
     assert world.reject(classroom.ann, more) is Outcome.TOO_MANY_THREADS
     world.accept(classroom.bo, more)
-    assert (
-        len(discussions.list_threads(world.db, classroom.course, classroom.instructor)) == limits.MAX_THREADS
-    )
+    assert len(threads.list_threads(world.db, classroom.course, classroom.instructor)) == limits.MAX_THREADS
 
 
 # Replies
@@ -130,7 +128,7 @@ def test_staff_reply_answers_a_thread_and_student_post_reopens_it(classroom: Cla
     assert _state(classroom, question) == (ThreadState.ANSWERED, None)
     world.accept(classroom.ann, ThreadPost(question, CONTENT))
     assert _state(classroom, question) == (ThreadState.UNANSWERED, world.now)
-    rows = discussions.list_posts(world.db, question)
+    rows = threads.list_posts(world.db, question)
     assert [(row.name, row.staff) for row in rows] == [
         ("Ann Lee", False),
         ("Tess Teacher", True),
@@ -142,7 +140,7 @@ def test_staff_reply_answers_a_thread_and_student_post_reopens_it(classroom: Cla
         0,
         b"student",
     )
-    (row,) = discussions.list_threads(world.db, classroom.course, classroom.instructor)
+    (row,) = threads.list_threads(world.db, classroom.course, classroom.instructor)
     assert (row.posts, row.last_timestamp) == (3, world.now)
 
 
@@ -155,7 +153,7 @@ def test_unanswered_threads_sort_first_by_age(classroom: Classroom) -> None:
     world.accept(classroom.instructor, ThreadResolve(fourth, True))
     listed = [
         (row.question, row.state)
-        for row in discussions.list_threads(world.db, classroom.course, classroom.instructor)
+        for row in threads.list_threads(world.db, classroom.course, classroom.instructor)
     ]
     assert listed == [
         (third, ThreadState.UNANSWERED),
@@ -165,9 +163,7 @@ def test_unanswered_threads_sort_first_by_age(classroom: Classroom) -> None:
     ]
     world.accept(classroom.bo, ThreadPost(second, CONTENT))
     world.accept(classroom.bo, ThreadPost(fourth, CONTENT))
-    waiting = [
-        row.question for row in discussions.list_threads(world.db, classroom.course, classroom.instructor)
-    ]
+    waiting = [row.question for row in threads.list_threads(world.db, classroom.course, classroom.instructor)]
     assert waiting == [third, second, fourth, first], "a reopened thread is dated from its reopening"
 
 
@@ -179,7 +175,7 @@ def test_thread_can_be_resolved_without_a_reply_and_reopened(classroom: Classroo
     (event,) = world.audit(1)
     assert event.message == "Tess Teacher resolved a discussion in “History”."
     assert _state(classroom, question) == (ThreadState.RESOLVED, None)
-    assert discussions.list_unanswered_counts(world.db, classroom.instructor) == []
+    assert threads.list_unanswered_counts(world.db, classroom.instructor) == []
     world.accept(classroom.instructor, ThreadResolve(question, False))
     assert _state(classroom, question) == (ThreadState.UNANSWERED, created_at)
     world.accept(classroom.instructor, ThreadResolve(question, True))
@@ -238,7 +234,7 @@ def test_class_answer_reaches_all_students_and_answers_the_thread(classroom: Cla
         ClassAnswer(classroom.course, None, question, "Why did it fail?", "Rain.\nCold.", pages),
     )
     assert _state(classroom, question) == (ThreadState.ANSWERED, None)
-    (row,) = discussions.list_class_answers(world.db, classroom.course, classroom.bo)
+    (row,) = threads.list_class_answers(world.db, classroom.course, classroom.bo)
     assert (row.answer, row.question, row.title, row.text) == (
         answer,
         question,
@@ -254,7 +250,7 @@ def test_class_answer_reaches_all_students_and_answers_the_thread(classroom: Cla
         True,
     )
     for student, thread in ((classroom.ann, question), (classroom.bo, None)):
-        (reply,) = discussions.list_unread_replies(world.db, student)
+        (reply,) = threads.list_unread_replies(world.db, student)
         assert (reply.item, reply.to_class, reply.question, reply.title) == (
             answer,
             True,
@@ -266,7 +262,7 @@ def test_class_answer_reaches_all_students_and_answers_the_thread(classroom: Cla
     assert event.message == "Tess Teacher answered “Why did it fail?” for the class in “History”."
     for _ in range(3):
         newest = _answer(classroom, question)
-        assert discussions.list_class_answers(world.db, classroom.course, classroom.bo)[0].answer == newest
+        assert threads.list_class_answers(world.db, classroom.course, classroom.bo)[0].answer == newest
 
 
 def test_withdrawing_a_class_answer_hides_it_and_reopens_the_thread(classroom: Classroom) -> None:
@@ -280,7 +276,7 @@ def test_withdrawing_a_class_answer_hides_it_and_reopens_the_thread(classroom: C
         answer = _answer(classroom, thread)
         world.accept(classroom.bo, ReplySeen(answer))
         world.accept(classroom.instructor, ClassAnswerWithdraw(answer))
-        assert discussions.list_class_answers(world.db, classroom.course, classroom.bo) == []
+        assert threads.list_class_answers(world.db, classroom.course, classroom.bo) == []
         assert _state(classroom, thread)[0] == state
         assert _unread(classroom, classroom.ann) == []
         assert world.reject(classroom.instructor, ClassAnswerWithdraw(answer)) is Outcome.UNKNOWN_REPLY
@@ -341,25 +337,25 @@ def test_reading_a_reply_marks_earlier_replies_as_read(classroom: Classroom) -> 
     question = world.add_thread(classroom.ann, classroom.course, classroom.assignment)
     first, second = _reply(classroom, question), _reply(classroom, question)
     assert _unread(classroom, classroom.ann) == [second, first]
-    (newest, _) = discussions.list_unread_replies(world.db, classroom.ann)
+    (newest, _) = threads.list_unread_replies(world.db, classroom.ann)
     assert (newest.question, newest.course_title, newest.assignment_title, newest.name) == (
         question,
         "History",
         "Essay",
         "Tess Teacher",
     )
-    assert discussions.get_thread(world.db, question)[0].unread == 2
+    assert threads.get_thread(world.db, question)[0].unread == 2
     assert _unread(classroom, classroom.bo) == []
     assert world.reject(classroom.bo, ReplySeen(second)) is Outcome.NOT_OWNER
     assert world.reject(classroom.instructor, ReplySeen(second)) is Outcome.NOT_OWNER
     assert world.reject(classroom.ann, ReplySeen(question)) is Outcome.UNKNOWN_REPLY
     applied = world.apply(classroom.ann, ReplySeen(second))
-    assert applied.result.changes == Changes.DISCUSSIONS, "reads are not audited"
+    assert applied.result.changes == Changes.MESSAGES, "reads are not audited"
     seen_at = world.now
     third = _reply(classroom, question)
     world.accept(classroom.ann, ReplySeen(first))
     assert _unread(classroom, classroom.ann) == [third]
-    assert [row.seen for row in discussions.list_posts(world.db, question)] == [seen_at, seen_at, None]
+    assert [row.seen for row in threads.list_posts(world.db, question)] == [seen_at, seen_at, None]
 
 
 def test_class_answer_is_unread_only_for_students_enrolled_at_the_time(classroom: Classroom) -> None:
@@ -369,15 +365,13 @@ def test_class_answer_is_unread_only_for_students_enrolled_at_the_time(classroom
     later = _answer(classroom, title="And the tax?")
     assert _unread(classroom, classroom.ann) == [later, answer]
     assert _unread(classroom, classroom.outsider) == [later]
-    flags = [
-        row.new for row in discussions.list_class_answers(world.db, classroom.course, classroom.outsider)
-    ]
+    flags = [row.new for row in threads.list_class_answers(world.db, classroom.course, classroom.outsider)]
     assert flags == [True, False], "earlier answers remain visible"
     world.accept(classroom.ann, ReplySeen(later))
     seen_at = world.now
     world.accept(classroom.ann, ReplySeen(later))
     assert _unread(classroom, classroom.ann) == [answer]
-    rows = discussions.list_class_answers(world.db, classroom.course, classroom.ann)
+    rows = threads.list_class_answers(world.db, classroom.course, classroom.ann)
     assert [(row.seen, row.new) for row in rows] == [(seen_at, False), (None, True)]
     assert _unread(classroom, classroom.bo) == [later, answer]
     world.accept(classroom.instructor, CourseUnenrol(classroom.course, (classroom.bo,)))
@@ -391,11 +385,11 @@ def test_unenrolled_student_still_sees_replies_to_their_thread(classroom: Classr
     world.accept(classroom.instructor, CourseUnenrol(classroom.course, (classroom.ann,)))
     reply, answer = _reply(classroom, question), _answer(classroom, question)
     assert _unread(classroom, classroom.ann) == [answer, reply]
-    assert discussions.list_student_threads(world.db, classroom.ann)[0].unread == 2
+    assert threads.list_student_threads(world.db, classroom.ann)[0].unread == 2
     world.accept(classroom.ann, ReplySeen(reply))
     world.accept(classroom.ann, ReplySeen(answer))
     assert _unread(classroom, classroom.ann) == []
-    assert discussions.list_student_threads(world.db, classroom.ann)[0].unread == 0
+    assert threads.list_student_threads(world.db, classroom.ann)[0].unread == 0
 
 
 def test_archived_course_has_no_unanswered_or_unread_items(classroom: Classroom) -> None:
@@ -404,7 +398,7 @@ def test_archived_course_has_no_unanswered_or_unread_items(classroom: Classroom)
     reply = _reply(classroom, question)
     world.add_thread(classroom.bo, classroom.course)
     world.accept(classroom.instructor, CourseArchive(classroom.course, True))
-    assert discussions.list_unanswered_counts(world.db, classroom.instructor) == []
+    assert threads.list_unanswered_counts(world.db, classroom.instructor) == []
     assert _unread(classroom, classroom.ann) == []
     world.accept(classroom.ann, ReplySeen(reply))
 
@@ -415,12 +409,12 @@ def test_unanswered_counts_are_per_course_oldest_first(classroom: Classroom) -> 
     world.add_thread(classroom.ann, art)
     for student in (classroom.ann, classroom.bo):
         world.add_thread(student, classroom.course)
-    rows = discussions.list_unanswered_counts(world.db, classroom.instructor)
+    rows = threads.list_unanswered_counts(world.db, classroom.instructor)
     assert [(row.course, row.unanswered) for row in rows] == [(art, 1), (classroom.course, 2)]
-    (counts,) = discussions.get_discussion_counts(world.db, classroom.instructor)
+    (counts,) = threads.get_discussion_counts(world.db, classroom.instructor)
     assert counts.unanswered == 3
-    assert discussions.list_unanswered_counts(world.db, classroom.ann) == []
+    assert threads.list_unanswered_counts(world.db, classroom.ann) == []
     world.accept(
         ADMIN, CourseSetStaff(classroom.course, make_generation(classroom.other_instructor, number=2))
     )
-    assert [row.course for row in discussions.list_unanswered_counts(world.db, classroom.instructor)] == [art]
+    assert [row.course for row in threads.list_unanswered_counts(world.db, classroom.instructor)] == [art]

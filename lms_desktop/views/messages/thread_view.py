@@ -8,15 +8,15 @@ from typing import Any
 from PySide6.QtWidgets import QFrame, QWidget
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions import discussions as api
-from lms_desktop.client.discussions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.messages import threads as api
+from lms_desktop.client.messages.threads import MessageThread, Post, PublishedAnswer, ThreadSummary
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.discussions.reply_form import ReplyForm
+from lms_desktop.views.messages.reply_form import ReplyForm
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard, create_source_card
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
@@ -142,7 +142,7 @@ class ThreadView(ScrollPage):
         self._user_id = user_id
         self._on_unpublish = on_unpublish
         self._open_source = open_source
-        self.current: DiscussionThread | PublishedAnswer | None = None
+        self.current: MessageThread | PublishedAnswer | None = None
         self._title = label("", "section", wrap=True)
         self._title.setMinimumWidth(1)  # a name may be one long word
         self._state = pill()
@@ -162,14 +162,14 @@ class ThreadView(ScrollPage):
         self.body.addLayout(self._posts)
         self.body.addStretch(1)
 
-    def show_thread(self, thread: DiscussionThread) -> None:
+    def show_thread(self, thread: MessageThread) -> None:
         """Show a thread and scroll to its latest reply."""
         summary = thread.summary
         if thread == self.current:
             return
-        previous_posts = self.current.posts if isinstance(self.current, DiscussionThread) else ()
+        previous_posts = self.current.posts if isinstance(self.current, MessageThread) else ()
         is_same_thread = (
-            isinstance(self.current, DiscussionThread) and self.current.summary.question == summary.question
+            isinstance(self.current, MessageThread) and self.current.summary.question == summary.question
         )
         self.current = thread
         self._title.setText(
@@ -262,7 +262,7 @@ MAX_THREAD_WIDTH = 760  # pixels; the list takes the rest
 class ThreadPage(Page):
     """Base class of the Discussions pages. Subclasses build the list and pass it to `create_splitter`."""
 
-    reload_on = Changes.DISCUSSIONS | Changes.COURSES
+    reload_on = Changes.MESSAGES | Changes.COURSES
 
     def __init__(self, context: PageContext, name: str, placeholder: EmptyState, *, staff: bool) -> None:
         super().__init__(context)
@@ -306,7 +306,7 @@ class ThreadPage(Page):
     async def _open(self, summary: ThreadSummary) -> None:
         self.show_thread(await api.load_thread(self.session, question=summary.question))
 
-    def show_thread(self, thread: DiscussionThread) -> None:
+    def show_thread(self, thread: MessageThread) -> None:
         """Show a thread and its reply form."""
         self._no_selection.hide()
         self.thread_view.show()
@@ -330,7 +330,7 @@ class ThreadPage(Page):
 
     def _open_quiz_item(self) -> None:
         thread = self.thread_view.current
-        assert isinstance(thread, DiscussionThread)
+        assert isinstance(thread, MessageThread)
         summary = thread.summary
         self.context.navigate(
             Route("quiz_question", summary.assignment, summary.assignment_title, thread.quiz_item)
@@ -341,11 +341,11 @@ class ThreadPage(Page):
 
     def _current_file_name(self) -> str:
         shown = self.thread_view.current
-        return self.export_file_name(shown.summary) if isinstance(shown, DiscussionThread) else self._name
+        return self.export_file_name(shown.summary) if isinstance(shown, MessageThread) else self._name
 
     async def _render_pdf(self) -> bytes:
         shown = self.thread_view.current
-        if not isinstance(shown, DiscussionThread):
+        if not isinstance(shown, MessageThread):
             raise InvalidInputError(_("Select a question first."))
         return await api.render_thread_pdf(self.session, question=shown.summary.question)
 

@@ -4,14 +4,14 @@ from collections.abc import Sequence
 
 from lms_desktop.client import dashboard
 from lms_desktop.client.courses import sources
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
+from lms_desktop.client.messages import threads
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor, tutor_settings
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school import deadlines
-from lms_desktop.school.discussions.discussions import ReplyRow, ThreadState
+from lms_desktop.school.messages.threads import ReplyRow, ThreadState
 from lms_desktop.school.tutor.tutor import TutorMode
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.relevance_steps import FROM_ZOFIA, TO_INSTRUCTOR
@@ -42,8 +42,8 @@ async def reply(scenario: ScenarioState) -> None:
     first, second = home.unanswered
     documents = await sources.list_documents(instructor, course=scenario.course)
     page = sources.Source(documents[0].document, 1, "")
-    await discussions.post_reply(instructor, question=first.question, text=REPLY, pages=(page,))
-    await discussions.publish_class_answer(
+    await threads.post_reply(instructor, question=first.question, text=REPLY, pages=(page,))
+    await threads.publish_class_answer(
         instructor,
         course=scenario.course,
         assignment=scenario.assignment,
@@ -51,19 +51,19 @@ async def reply(scenario: ScenarioState) -> None:
         title=CLASS_TITLE,
         text=CLASS_ANSWER,
     )
-    expect((await discussions.load_counts(instructor)).unanswered == 0, "Answered questions still wait.")
+    expect((await threads.load_counts(instructor)).unanswered == 0, "Answered questions still wait.")
 
     mia = await scenario.sign_in(MIA, scenario.machines["C"])
     unread = await _unread(mia, 2)
     (private_reply,) = [item for item in unread if not item.to_class]
-    thread = await discussions.load_thread(mia, question=scenario.question)
+    thread = await threads.load_thread(mia, question=scenario.question)
     expect([post.text for post in thread.posts] == [TO_INSTRUCTOR, REPLY], "The student reads another reply.")
     (cited,) = thread.posts[-1].pages
     expect((cited.title, cited.page) == (documents[0].title, 1), "The reply's page reference is lost.")
     for item in unread:
-        await discussions.mark_read(mia, item=item.item)
+        await threads.mark_read(mia, item=item.item)
     await _unread(mia, 0)
-    saved = await discussions.render_thread_pdf(mia, question=scenario.question)
+    saved = await threads.render_thread_pdf(mia, question=scenario.question)
     expect(saved.startswith(b"%PDF"), "The question cannot be saved.")
     for username in (YUSUF, ZOFIA):
         other = await scenario.sign_in(username, scenario.machines["C"])
@@ -73,7 +73,7 @@ async def reply(scenario: ScenarioState) -> None:
             "A private reply is visible to another student.",
         )
         try:
-            await discussions.load_thread(other, question=private_reply.question or 0)
+            await threads.load_thread(other, question=private_reply.question or 0)
         except InvalidInputError:
             continue
         raise ScenarioError("Another student's app shows the reply.")
@@ -111,7 +111,7 @@ async def switch_off(scenario: ScenarioState) -> None:
 async def _unread(student: Session, count: int) -> Sequence[ReplyRow]:
     async def probe() -> tuple[Sequence[ReplyRow]] | None:
         replies = (await dashboard.load_student_overview(student)).replies
-        counted = (await discussions.load_counts(student)).unread
+        counted = (await threads.load_counts(student)).unread
         return (replies,) if len(replies) == counted == count else None
 
     name = student.person.name

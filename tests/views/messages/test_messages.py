@@ -10,9 +10,9 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLabel, QPushButton, QScrollBar
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.discussions import discussions as api
-from lms_desktop.school.discussions.discussions import ThreadState
-from lms_desktop.views.discussions.thread_view import ThreadView
+from lms_desktop.client.messages import threads as api
+from lms_desktop.school.messages.threads import ThreadState
+from lms_desktop.views.messages.thread_view import ThreadView
 from lms_desktop.views.screen.page import Route
 from tests.views import sample_conversations
 from tests.views.accessibility import find_label_problems

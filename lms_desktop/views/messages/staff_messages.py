@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.discussions import discussions as api
-from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
 from lms_desktop.client.formatting import format_time_ago, now_ms
+from lms_desktop.client.messages import threads as api
+from lms_desktop.client.messages.threads import MessageThread, ThreadSummary
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, state_badge
+from lms_desktop.views.messages.thread_view import ThreadPage, format_topic, state_badge
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import EmptyState, hbox, label, shortcut, vbox, wrap_layout
 from lms_desktop.views.widgets.fields import DropDown
@@ -33,7 +33,7 @@ def status_badge(summary: ThreadSummary) -> tuple[str, str]:
     return state_badge(summary.state)
 
 
-class StaffDiscussionsPage(ThreadPage):
+class StaffMessagesPage(ThreadPage):
     """The threads of all courses that the user teaches. The route's `item` preselects one."""
 
     shortcut_help = (
@@ -59,7 +59,7 @@ class StaffDiscussionsPage(ThreadPage):
         self._count_label = label("", "muted")
         self.list: Table[ThreadSummary] = Table(
             "staff_questions.list",
-            _("Discussions"),
+            _("Messages"),
             [
                 Column(_("Student"), lambda summary: summary.name, 104, strong=True),
                 Column(
@@ -90,7 +90,7 @@ class StaffDiscussionsPage(ThreadPage):
         )
         split = self.create_splitter(left, INITIAL_WIDTHS, MIN_WIDTHS)
         content = QWidget()
-        head = hbox(vbox(label(_("Discussions"), "display"), self._count_label, gap=2), None, self.save)
+        head = hbox(vbox(label(_("Messages"), "display"), self._count_label, gap=2), None, self.save)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
         self.set_content(content)
         self.show_placeholder()
@@ -128,7 +128,7 @@ class StaffDiscussionsPage(ThreadPage):
         thread = self.thread_view.current  # a thread that was just answered stays listed while selected
         shown = (
             thread.summary.question
-            if isinstance(thread, DiscussionThread) and self.thread_view.isVisible()
+            if isinstance(thread, MessageThread) and self.thread_view.isVisible()
             else None
         )
         rows = [

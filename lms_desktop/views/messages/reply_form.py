@@ -15,16 +15,16 @@ from shiboken6 import isValid
 
 from lms_desktop.client.courses import sources as sources_api
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.discussions import discussions as api
-from lms_desktop.client.discussions.discussions import DiscussionThread, ThreadSummary
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.messages import threads as api
+from lms_desktop.client.messages.threads import MessageThread, ThreadSummary
 from lms_desktop.client.session import WriteResult
 from lms_desktop.documents.preview.document import PreviewDocument
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.file_types import is_paginated
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
-from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.school.tutor.tutor import DocumentRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -141,7 +141,7 @@ class ReplyForm(Card):
         if event.size().width() != event.oldSize().width():
             self.updateGeometry()
 
-    def set_thread(self, thread: DiscussionThread) -> None:
+    def set_thread(self, thread: MessageThread) -> None:
         """Show the form for a thread. Each thread keeps its own autosave."""
         is_new_thread = self._summary is None or self._summary.question != thread.summary.question
         self._summary = thread.summary

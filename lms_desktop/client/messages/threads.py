@@ -29,8 +29,9 @@ from lms_desktop.client.tutor.conversations import to_transcript_entries, to_tra
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.discussions import discussions as school_discussions
-from lms_desktop.school.discussions.discussions import (
+from lms_desktop.school.encrypted_items import EncryptedRow
+from lms_desktop.school.messages import threads as school_threads
+from lms_desktop.school.messages.threads import (
     Citation,
     ClassAnswer,
     ClassAnswerRow,
@@ -49,7 +50,6 @@ from lms_desktop.school.discussions.discussions import (
     list_threads,
     list_unanswered_counts,
 )
-from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.tutor.tutor import DocumentRow
 from lms_desktop.wire import at_version
 
@@ -107,7 +107,7 @@ class Post:
 
 
 @dataclass(frozen=True, slots=True)
-class DiscussionThread:
+class MessageThread:
     """A question and its replies, oldest first.
 
     Attributes:
@@ -151,7 +151,7 @@ async def list_unanswered_threads(session: Session, *, limit: int) -> tuple[Thre
     return await _load_summaries(session, [row for row in rows if row.waiting is not None][:limit])
 
 
-async def load_thread(session: Session, *, question: int) -> DiscussionThread:
+async def load_thread(session: Session, *, question: int) -> MessageThread:
     """Load and decrypt a thread with its replies, class answers and linked tutor conversation.
 
     Raises:
@@ -174,7 +174,7 @@ async def load_thread(session: Session, *, question: int) -> DiscussionThread:
     course = await get_course(session, row.course)
     quiz_item = decrypted[0].quiz_item if isinstance(decrypted[0], QuestionContent) else None
     exchanges = await _load_linked_exchanges(session, row)
-    return DiscussionThread(summary, tuple(posts), exchanges, course.is_staff, quiz_item)
+    return MessageThread(summary, tuple(posts), exchanges, course.is_staff, quiz_item)
 
 
 async def list_class_answers(session: Session, *, course: int | None = None) -> tuple[PublishedAnswer, ...]:
@@ -183,9 +183,7 @@ async def list_class_answers(session: Session, *, course: int | None = None) -> 
     answers = []
     for course_id in course_ids:
         documents_by_id = await _load_documents(session, course_id)
-        for row in await session.query(
-            school_discussions.list_class_answers, course_id, session.person.number
-        ):
+        for row in await session.query(school_threads.list_class_answers, course_id, session.person.number):
             answers.append(
                 PublishedAnswer(**asdict(row), sources=_resolve_citations(documents_by_id, row.pages))
             )

@@ -3,14 +3,14 @@
 import asyncio
 
 from lms_desktop.client.courses import sources
-from lms_desktop.client.discussions import discussions
+from lms_desktop.client.messages import threads
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.cluster import POLL_S
-from lms_desktop.demo.content.discussions import wait_for_tutor
+from lms_desktop.demo.content.messages import wait_for_tutor
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.school import limits
-from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.messages.threads import ThreadState
 
 TUTOR_QUESTION = "Why does the range never shrink if I write low = middle?"
 UNANSWERED_QUESTION = "I see now why it never ends, but which of the two lines do I change in question 2?"
@@ -21,22 +21,20 @@ CLASS_TITLE = "May the trace be written by hand?"
 CLASS_ANSWER = "Yes. Scan or photograph it so that every number is legible, and submit one PDF."
 
 
-async def seed_discussions(
-    instructor: Session, students: list[Session], course: int, assignment: int
-) -> None:
+async def seed_messages(instructor: Session, students: list[Session], course: int, assignment: int) -> None:
     """Create one tutor conversation and three discussion threads, one of them unanswered."""
     mia, yusuf, zofia = students[:3]
-    private_thread = await discussions.ask_instructor(
+    private_thread = await threads.ask_instructor(
         yusuf, course=course, assignment=assignment, text=PRIVATE_QUESTION
     )
-    public_thread = await discussions.ask_instructor(
+    public_thread = await threads.ask_instructor(
         zofia, course=course, assignment=assignment, text=PUBLIC_QUESTION
     )
     await _wait_for_threads(instructor, course, 2)
     first = next(row for row in await sources.list_documents(instructor, course=course) if row.files)
     page = sources.Source(first.document, 2, "")
-    await discussions.post_reply(instructor, question=private_thread.record_id, text=REPLY, pages=(page,))
-    await discussions.publish_class_answer(
+    await threads.post_reply(instructor, question=private_thread.record_id, text=REPLY, pages=(page,))
+    await threads.publish_class_answer(
         instructor,
         course=course,
         assignment=assignment,
@@ -45,7 +43,7 @@ async def seed_discussions(
         text=CLASS_ANSWER,
     )
     conversation, pages = await _ask_tutor(mia, course, assignment)
-    await discussions.ask_instructor(
+    await threads.ask_instructor(
         mia,
         course=course,
         assignment=assignment,
@@ -58,7 +56,7 @@ async def seed_discussions(
 async def _wait_for_threads(instructor: Session, course: int, count: int) -> None:
     async with asyncio.timeout(DEMO_TIMEOUT_S):
         while True:
-            cards = await discussions.list_course_threads(instructor, course=course)
+            cards = await threads.list_course_threads(instructor, course=course)
             if sum(card.state is ThreadState.UNANSWERED for card in cards) == count:
                 return
             await asyncio.sleep(POLL_S)

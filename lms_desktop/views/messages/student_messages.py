@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from PySide6.QtWidgets import QTabWidget, QWidget
 
-from lms_desktop.client.discussions import discussions as api
-from lms_desktop.client.discussions.discussions import DiscussionThread, PublishedAnswer, ThreadSummary
 from lms_desktop.client.formatting import format_time_ago, now_ms
+from lms_desktop.client.messages import threads as api
+from lms_desktop.client.messages.threads import MessageThread, PublishedAnswer, ThreadSummary
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.discussions.discussions import ThreadState
+from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.views.discussions.thread_view import ThreadPage, format_topic, state_badge
+from lms_desktop.views.messages.thread_view import ThreadPage, format_topic, state_badge
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import EmptyState, hbox, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.tables import Column, Table
@@ -28,7 +28,7 @@ def status_badge(summary: ThreadSummary) -> tuple[str, str]:
     return state_badge(summary.state)
 
 
-class StudentDiscussionsPage(ThreadPage):
+class StudentMessagesPage(ThreadPage):
     """Tabs for the student's threads and class answers. The route's `item` preselects one of either."""
 
     shortcut_help = (("Enter", N_("Open the question")), ("Esc", N_("Close the cited page")))
@@ -90,9 +90,9 @@ class StudentDiscussionsPage(ThreadPage):
             _("No class answers yet"),
             _("Answers that your instructors share with the whole class will appear here."),
         )
-        self.tabs = named(QTabWidget(), "questions.tabs", _("Discussions"))
+        self.tabs = named(QTabWidget(), "questions.tabs", _("Messages"))
         self.tabs.tabBar().setObjectName("questions.tab_bar")
-        self.tabs.tabBar().setAccessibleName(_("Discussions"))
+        self.tabs.tabBar().setAccessibleName(_("Messages"))
         for title, table, empty in (
             (_("My questions"), self.threads, self._no_questions),
             (_("Class answers"), self.answers, self._no_answers),
@@ -102,7 +102,7 @@ class StudentDiscussionsPage(ThreadPage):
         self.tabs.currentChanged.connect(lambda _: self._on_tab())
         split = self.create_splitter(self.tabs, INITIAL_WIDTHS, MIN_WIDTHS)
         content = QWidget()
-        head = hbox(label(_("Discussions"), "display"), None, self.save)
+        head = hbox(label(_("Messages"), "display"), None, self.save)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
         self.set_content(content)
         self.show_placeholder()
@@ -153,7 +153,7 @@ class StudentDiscussionsPage(ThreadPage):
         elif self.tabs.currentIndex() == 0:
             self.open_question(summary)
 
-    def show_thread(self, thread: DiscussionThread) -> None:
+    def show_thread(self, thread: MessageThread) -> None:
         """Show a thread and mark its posts as read."""
         super().show_thread(thread)
         for post in thread.posts:

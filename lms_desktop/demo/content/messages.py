@@ -5,8 +5,8 @@ import contextlib
 from dataclasses import dataclass
 from typing import Final
 
-from lms_desktop.client.discussions import discussions
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.messages import threads as threads_api
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.content.algorithms import HALVES, HANDSHAKES, SEARCH
@@ -88,7 +88,7 @@ def schedule(term: Term, classroom: Classroom) -> None:
     threads: dict[_Question, int] = {}
 
     async def ask(question: _Question) -> None:
-        sent = await discussions.ask_instructor(
+        sent = await threads_api.ask_instructor(
             classroom.students[question.username],
             course=classroom.course,
             assignment=_assignment_of(classroom, question),
@@ -112,7 +112,7 @@ def _assignment_of(classroom: Classroom, question: _Question) -> int | None:
 
 async def _reply(classroom: Classroom, question: _Question, thread: int) -> None:
     if question.class_title:
-        await discussions.publish_class_answer(
+        await threads_api.publish_class_answer(
             classroom.instructor,
             course=classroom.course,
             assignment=_assignment_of(classroom, question),
@@ -121,8 +121,8 @@ async def _reply(classroom: Classroom, question: _Question, thread: int) -> None
             text=question.reply,
         )
     else:
-        sent = await discussions.post_reply(classroom.instructor, question=thread, text=question.reply)
-        await discussions.mark_read(classroom.students[question.username], item=sent.record_id)
+        sent = await threads_api.post_reply(classroom.instructor, question=thread, text=question.reply)
+        await threads_api.mark_read(classroom.students[question.username], item=sent.record_id)
 
 
 async def ask_tutor_questions(classroom: Classroom) -> None:

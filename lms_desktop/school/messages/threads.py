@@ -260,7 +260,7 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
         waiting=ctx.timestamp,
         resolved=0,
     )
-    return RuleResult((question, command.course), Changes.DISCUSSIONS, course=command.course)
+    return RuleResult((question, command.course), Changes.MESSAGES, course=command.course)
 
 
 @rule(
@@ -316,7 +316,7 @@ def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -
         )
     return RuleResult(
         (post, question.number, staff),
-        Changes.DISCUSSIONS,
+        Changes.MESSAGES,
         course=question.course,
         count=int(staff),
     )
@@ -342,7 +342,7 @@ def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandCont
     )
     return RuleResult(
         (question.number, command.resolved),
-        Changes.DISCUSSIONS,
+        Changes.MESSAGES,
         course=question.course,
         count=int(command.resolved),
     )
@@ -405,7 +405,7 @@ def _apply_class_answer(db: Database, command: ClassAnswer, ctx: CommandContext)
         _mark_answered(db, command.question)
     return RuleResult(
         (answer, command.course, command.question),
-        Changes.DISCUSSIONS,
+        Changes.MESSAGES,
         course=command.course,
         subject=command.title,
         subject_index=ctx.index,
@@ -438,7 +438,7 @@ def _apply_class_answer_withdraw(
         {"now": ctx.timestamp, "id": question},
     )
     return RuleResult(
-        (command.answer,), Changes.DISCUSSIONS, course=course, subject=title, subject_index=position
+        (command.answer,), Changes.MESSAGES, course=course, subject=title, subject_index=position
     )
 
 
@@ -458,9 +458,7 @@ def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> 
             "WHERE question = ? AND position <= ? AND staff AND seen IS NULL",
             (ctx.timestamp, question, position),
         )
-        return RuleResult(
-            (command.item,), Changes.DISCUSSIONS, course=course, audited=False, student=ctx.author
-        )
+        return RuleResult((command.item,), Changes.MESSAGES, course=course, audited=False, student=ctx.author)
     course, asker = require_row(
         db,
         Outcome.UNKNOWN_REPLY,
@@ -473,7 +471,7 @@ def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> 
         "INSERT OR IGNORE INTO school_class_answers_seen VALUES (?, ?, ?)",
         (command.item, ctx.author, ctx.timestamp),
     )
-    return RuleResult((command.item,), Changes.DISCUSSIONS, course=course, audited=False, student=ctx.author)
+    return RuleResult((command.item,), Changes.MESSAGES, course=course, audited=False, student=ctx.author)
 
 
 class ThreadState(IntEnum):

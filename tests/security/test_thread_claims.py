@@ -12,8 +12,9 @@ from msgspec.structs import replace
 from lms_desktop import wire
 from lms_desktop.client.encryption import EXCHANGE, POST, QUESTION, encryption_context
 from lms_desktop.school.courses.courses import CourseSetStaff, KeyGeneration, StaffWrappedKey
-from lms_desktop.school.discussions import discussions
-from lms_desktop.school.discussions.discussions import (
+from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey
+from lms_desktop.school.messages import threads
+from lms_desktop.school.messages.threads import (
     ClassAnswer,
     ThreadCreate,
     ThreadPost,
@@ -21,7 +22,6 @@ from lms_desktop.school.discussions.discussions import (
     list_class_answers,
     list_posts,
 )
-from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.tutor import tutor
 from lms_desktop.school.tutor.tutor import TutorExchange
@@ -45,7 +45,7 @@ def _close_replicas() -> Iterator[None]:
     LedgerReplica.close_all()
 
 
-class DiscussionFixture(CourseFixture):
+class ThreadFixture(CourseFixture):
     """Adds builders for discussion and tutor commands. Each returns the command and its encrypted item."""
 
     def exchange(self, student: Author, fields: bytes) -> tuple[TutorExchange, EncryptedFixture]:
@@ -78,7 +78,7 @@ def can_decrypt(row: EncryptedRow, kind: str, wrapped_key: bytes | None, private
 
 
 def check_forged_reply_has_no_effect() -> None:
-    school = DiscussionFixture()
+    school = ThreadFixture()
     thread = school.execute(school.alice, school.ask(school.alice, b"when?")[0])
     forger = Author(
         school.instructor.number, school.bob.key, school.instructor.client_session, school.instructor.seq
@@ -101,7 +101,7 @@ def check_forged_reply_has_no_effect() -> None:
 def test_student_signed_reply_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     check_forged_reply_has_no_effect()
     with monkeypatch.context() as patch:
-        patch.setattr(discussions, "require_staff", lambda db, course, ctx: None)
+        patch.setattr(threads, "require_staff", lambda db, course, ctx: None)
         assert_scenario_fails(check_forged_reply_has_no_effect, "a reply was forged")
     with monkeypatch.context() as patch:
         patch.setattr(Envelope, "verify", lambda envelope, cluster_id, public: True)
@@ -113,7 +113,7 @@ def test_student_signed_reply_is_rejected(monkeypatch: pytest.MonkeyPatch) -> No
 
 def check_copied_question_cannot_be_decrypted() -> None:
     """Bob submits Alice's ciphertexts as his own, hoping that a reply will quote them."""
-    school = DiscussionFixture()
+    school = ThreadFixture()
     exchange, _ = school.exchange(school.alice, wire.encode(("what she asked the tutor",)))
     school.execute(school.alice, exchange)
     school.execute(school.bob, replace(exchange, conversation=bytes([1]) * 16))
@@ -147,12 +147,12 @@ def test_copied_question_cannot_be_decrypted(monkeypatch: pytest.MonkeyPatch) ->
 
 def check_no_plaintext_questions_on_disk(folder: Path) -> None:
     folder.mkdir()
-    school = DiscussionFixture()
+    school = ThreadFixture()
     leaked = secrets_on_disk(folder, school, ask_tutor_and_instructor(school))
     assert not leaked, "; ".join(leaked)
 
 
-def ask_tutor_and_instructor(school: DiscussionFixture) -> dict[str, bytes]:
+def ask_tutor_and_instructor(school: ThreadFixture) -> dict[str, bytes]:
     """Create a tutor exchange and an answered thread, and return their secrets."""
     alice = school.alice
     ask = tutor_messages.TutorQuestion(
@@ -220,7 +220,7 @@ def test_replica_disk_contains_no_plaintext_questions(
 
 def check_removed_instructor_has_no_access() -> None:
     """After being replaced, the old instructor tries to read and answer a new thread."""
-    school = DiscussionFixture()
+    school = ThreadFixture()
     second = school.add_person("second", Role.INSTRUCTOR, 9)
     next_generation, key = CourseKey.create(school.cluster_id, school.course, 2)
     wrapped_key = next_generation.wrap(key, school.people[9].encryption.public)
@@ -254,5 +254,5 @@ def check_removed_instructor_has_no_access() -> None:
 
 def test_removed_instructor_cannot_read_or_reply(monkeypatch: pytest.MonkeyPatch) -> None:
     check_removed_instructor_has_no_access()
-    monkeypatch.setattr(discussions, "require_staff_for_student", lambda db, course, student, ctx: None)
+    monkeypatch.setattr(threads, "require_staff_for_student", lambda db, course, student, ctx: None)
     assert_scenario_fails(check_removed_instructor_has_no_access, "a removed instructor replied")

@@ -1,1 +1,0 @@
-"""Client API for discussions between students and course staff."""

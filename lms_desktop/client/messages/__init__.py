@@ -1,0 +1,1 @@
+"""Client API for private messages between students and course staff."""

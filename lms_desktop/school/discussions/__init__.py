@@ -1,1 +1,0 @@
-"""Discussions between students and course staff."""

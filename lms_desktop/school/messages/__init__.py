@@ -1,0 +1,1 @@
+"""Private messages between students and course staff."""

@@ -1,1 +1,0 @@
-"""Pages for discussions between students and course staff."""

@@ -1,0 +1,1 @@
+"""Pages for private messages between students and course staff."""
