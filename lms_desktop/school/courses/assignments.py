@@ -53,7 +53,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.wire import Record, Since, encode
+from lms_desktop.wire import Record, Since, encode, values_since
 
 FileNames = Annotated[
     tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
@@ -80,11 +80,24 @@ class GradingType(IntEnum):
     """There are no points possible, and it does not count towards the course total."""
 
 
+@values_since(DISCUSSION=2)
 class SubmissionType(IntEnum):
     """What the app asks students for. A typed answer is submitted as a text file."""
 
     FILES = 0
     TEXT = 1
+    DISCUSSION = 3
+    """The assignment is a topic of a class discussion, and students post in it. See `school.discussions`."""
+
+
+class TopicMode(IntEnum):
+    """When classmates can read a student's post in a topic."""
+
+    OPEN = 0
+    APPROVE_FIRST = 1
+    """Once staff have approved it."""
+    HIDDEN_UNTIL_REVEALED = 2
+    """Once staff have revealed the topic's posts."""
 
 
 class Assignment(Record):
@@ -101,6 +114,7 @@ class Assignment(Record):
         selected_only: Students are exempt unless an override says otherwise. See `client.courses.audience`.
         opens: Until then, students can read it but cannot submit. See `deadlines.Availability`.
         closes: After that, they need an extension.
+        topic_mode: Applies only to `SubmissionType.DISCUSSION`.
     """
 
     title: Title
@@ -120,6 +134,12 @@ class Assignment(Record):
     selected_only: bool = False
     opens: Annotated[Timestamp | None, Since(2)] = None
     closes: Annotated[Timestamp | None, Since(2)] = None
+    topic_mode: Annotated[TopicMode, Since(2)] = TopicMode.OPEN
+
+    @property
+    def is_topic(self) -> bool:
+        """Whether it is a topic of a class discussion."""
+        return self.submission_type is SubmissionType.DISCUSSION
 
 
 class AssignmentPublish(Command):

@@ -144,7 +144,7 @@ class SubmissionForm(QWidget):
     A program is stored as files. It is shown as one if the assignment has tests or requires a file of code.
     """
 
-    PROGRAM = len(SubmissionType)
+    PROGRAM = SubmissionType.TEXT + 1
     """The index of this choice. Those before it are the values of `SubmissionType`."""
 
     type_changed = Signal()
