@@ -116,6 +116,8 @@ class Outcome(IntEnum):
     # The school.
     INVALID_RULES_VERSION = 120
     EPOCH_OUT_OF_ORDER = 121
+    TERMS_OVERLAP = 235
+    TOO_MANY_TERMS = 236
 
     # The ledger itself.
     UNKNOWN_ENTRY = 122
@@ -334,6 +336,8 @@ _MESSAGES: dict[Outcome, str] = {
         "This way of signing in is turned off for you. Use your passphrase at school."
     ),
     Outcome.TOO_MANY_DEVICES: N_("You have too many devices. Remove one in Settings first."),
+    Outcome.TERMS_OVERLAP: N_("Two terms would overlap. A term must end before the next one starts."),
+    Outcome.TOO_MANY_TERMS: N_("The limit for terms has been reached. Restore and edit a deleted one."),
     Outcome.UNKNOWN_DEVICE: N_("This device has already been removed."),
     Outcome.INVALID_GATEWAY: N_("Home access needs a public address and a storage computer as its gateway."),
     Outcome.UNKNOWN_ANNOUNCEMENT: N_("Announcement not found."),

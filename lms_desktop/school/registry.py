@@ -19,7 +19,7 @@ from lms_desktop.school.courses import (
     sections,  # noqa: F401
     year_end,  # noqa: F401
 )
-from lms_desktop.school.gradebook import grade_transfers, gradebook  # noqa: F401
+from lms_desktop.school.gradebook import grade_transfers, gradebook, terms  # noqa: F401
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401
     comment_bank,  # noqa: F401

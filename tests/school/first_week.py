@@ -9,6 +9,7 @@ from lms_desktop.school.courses.announcements import (
 from lms_desktop.school.courses.assignments import AssignmentClose
 from lms_desktop.school.courses.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.grading.grades import GradeFile
 from lms_desktop.school.grading.rewrap import ItemWrappedKey, StudentRewrap
 from lms_desktop.school.home_access.settings import AccessSet
@@ -84,6 +85,7 @@ class FirstWeek(PopulatedSchool):
             AnnouncementEdit(self.announcement, self.announcement, Announcement("No class", "On Thursday.")),
         )
         world.accept(ADMIN, AccessSet(ACCESS))
+        world.accept(ADMIN, TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)))
         world.accept(self.ann, make_grant("Phone"))
         world.accept(self.ann, AppearanceSet("dark", 150))
         world.accept(self.ann, AnnouncementSeen(self.announcement))

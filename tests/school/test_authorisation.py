@@ -56,6 +56,7 @@ from lms_desktop.school.courses.sections import (
 )
 from lms_desktop.school.courses.year_end import YearEnd
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeDraft,
@@ -165,6 +166,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CohortSave: ("administrator",),
     CohortDelete: ("administrator",),
     YearEnd: ("administrator",),
+    TermsSave: ("administrator",),
     CohortLink: STAFF_AND_ADMINISTRATOR,
     CourseEnrol: STAFF_AND_ADMINISTRATOR,
     CourseUnenrol: STAFF_AND_ADMINISTRATOR,
@@ -351,6 +353,7 @@ def _build_scenario() -> Scenario:
         CohortSave(cohort, "8A", (classroom.ann,), ()),
         CohortDelete(cohort),
         YearEnd((course,), True),
+        TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)),
         CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),
         CourseUnenrol(course, (classroom.bo,)),

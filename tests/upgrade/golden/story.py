@@ -5,6 +5,7 @@ Due dates are in the past or absent wherever they count, so that grades do not d
 
 import json
 from contextlib import closing, suppress
+from datetime import timedelta
 from io import BytesIO
 from pathlib import Path
 
@@ -21,6 +22,7 @@ from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.staff import save_group, set_staff
+from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
@@ -57,7 +59,7 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
-from lms_desktop.school.deadlines import DAY, NO_DUE_DATE
+from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.grade_transfers import GradeOffer
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
@@ -102,6 +104,7 @@ class Story:
         """The part of the log that ends up in a segment."""
         await self._recover_from_disaster()
         await self._manage_school()
+        await self._define_terms()
         await self._publish_materials()
         await self._pair_devices()
         await self._submit_essays()
@@ -178,6 +181,13 @@ class Story:
             replaces=row.revision,
             content=replace(row.content, title="Géométrie 幾何"),
         )
+
+    async def _define_terms(self) -> None:
+        today = to_local(await self.admin.now_ms(), self.admin.zone).date()
+        month = timedelta(days=30)
+        term = new_term("This year", "Term 1", today - month, today + month)
+        await save_terms(self.admin, [term])
+        self.ids["term"] = term.id
 
     async def _publish_materials(self) -> None:
         staff, here = self.staff, self.course

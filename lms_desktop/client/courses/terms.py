@@ -1,0 +1,77 @@
+"""Loads and edits the school's terms."""
+
+import secrets
+from collections.abc import Sequence
+from datetime import date
+
+from lms_desktop.client.batch import commit, settle_outbox
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave, find_overlap, list_terms
+from lms_desktop.school.limits import MAX_NUMBER
+
+
+async def load_terms(session: Session, *, deleted: bool = False) -> list[SchoolTerm]:
+    """Return the terms of all school years in date order, and with `deleted` also the deleted ones."""
+    if not session.supports(TermsSave):
+        return []
+    return [term for term in await session.query(list_terms) if deleted or not term.deleted]
+
+
+def new_term(year: str, name: str, first: date, last: date) -> SchoolTerm:
+    """Return an unsaved term with a new ID."""
+    return SchoolTerm(secrets.randbelow(MAX_NUMBER) + 1, year, name, first.toordinal(), last.toordinal())
+
+
+async def save_terms(
+    session: Session, terms: Sequence[SchoolTerm], *, loaded: Sequence[SchoolTerm] = ()
+) -> None:
+    """Add, change, delete or restore terms together, and wait until that has committed.
+
+    Args:
+        terms: Those that equal their version in `loaded` are not sent.
+        loaded: The terms as they were before the user edited them.
+
+    Raises:
+        InvalidInputError: A term is incomplete, two overlap or have the same name, somebody else has changed
+            one since it was loaded, or there is no quorum.
+        CommandRejectedError: The user is not an administrator.
+    """
+    await settle_outbox(session)
+    current = {term.id: term for term in await load_terms(session, deleted=True)}
+    changed = [term for term in terms if term not in loaded and term != current.get(term.id)]
+    for term in changed:
+        _check_term(term)
+        if term.id in current and current[term.id] not in loaded:
+            raise InvalidInputError(
+                _("Another administrator has just changed {term}.").format(term=current[term.id].full_name),
+                hint=_("Close this form and open it again to see their changes."),
+            )
+    _check_together(list((current | {term.id: term for term in changed}).values()))
+    if changed:
+        await commit(session, await session.send(TermsSave(tuple(changed)), label=_("Terms")))
+
+
+def _check_term(term: SchoolTerm) -> None:
+    if not (term.name and term.year):
+        raise InvalidInputError(_("Enter a name and a school year for every term."))
+    if term.last < term.first:
+        raise InvalidInputError(
+            _("{term} ends before it starts.").format(term=term.full_name), hint=_("Correct its dates.")
+        )
+
+
+def _check_together(terms: list[SchoolTerm]) -> None:
+    if overlap := find_overlap(terms):
+        one, other = overlap
+        raise InvalidInputError(
+            _("{term} overlaps {other}.").format(term=one.full_name, other=other.full_name),
+            hint=_("A term must end before the next one starts."),
+        )
+    names = [term.full_name for term in terms if not term.deleted]
+    for name in names:
+        if names.count(name) > 1:
+            raise InvalidInputError(
+                _("Two terms are called {term}.").format(term=name), hint=_("Rename one of them.")
+            )

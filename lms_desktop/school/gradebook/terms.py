@@ -1,0 +1,101 @@
+"""The school's terms: the periods for which grades are totalled and reported."""
+
+from datetime import date
+from itertools import pairwise
+from typing import Annotated, Final
+
+from lms_desktop.assessment.grading_scheme import Day
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.people import require_administrator
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
+from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule
+from lms_desktop.school.schema import Command, Database, Number, Trait, length_range, single_line
+
+MAX_TERMS: Final = 500
+"""In all school years together, including deleted ones."""
+MAX_TERMS_PER_SAVE: Final = 100
+MAX_TERM_NAME_LENGTH: Final = 40
+
+TermName = Annotated[str, single_line(MAX_TERM_NAME_LENGTH)]
+
+
+class SchoolTerm(Row):
+    """A term. Its days are in the school's time zone, and both `first` and `last` belong to it.
+
+    Attributes:
+        id: Chosen at random when it is added. It never changes.
+        year: The name of its school year, such as "2026–27". Terms with the same one form a year.
+        deleted: A deleted term is kept, so that it can be restored with everything that refers to it.
+    """
+
+    id: Number
+    year: TermName
+    name: TermName
+    first: Day
+    last: Day
+    deleted: bool = False
+
+    @property
+    def first_day(self) -> date:
+        return date.fromordinal(self.first)
+
+    @property
+    def last_day(self) -> date:
+        return date.fromordinal(self.last)
+
+    @property
+    def full_name(self) -> str:
+        """Its name with its school year."""
+        return _("{term} ({year})").format(term=self.name, year=self.year)
+
+    def contains(self, day: date) -> bool:
+        """Return whether a day belongs to the term."""
+        return self.first <= day.toordinal() <= self.last
+
+
+class TermsSave(Command):
+    """Atomically add terms, or replace those with the same IDs (administrators). Others stay as they are."""
+
+    TRAITS = Trait.RESTORABLE
+
+    terms: Annotated[tuple[SchoolTerm, ...], length_range(1, MAX_TERMS_PER_SAVE)]
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_terms (
+    id INTEGER PRIMARY KEY,
+    year TEXT NOT NULL,
+    name TEXT NOT NULL,
+    first INTEGER NOT NULL,
+    last INTEGER NOT NULL,
+    deleted INTEGER NOT NULL
+);
+""")
+
+
+@rule(TermsSave, 167, N_("{who} tried to change the terms."), N_("{who} changed the terms."), since=2)
+def _apply_terms_save(db: Database, command: TermsSave, ctx: CommandContext) -> RuleResult:
+    require_administrator(db, ctx)
+    require(all(term.first <= term.last for term in command.terms), Outcome.INVALID)
+    merged = {term.id: term for term in (*list_terms(db), *command.terms)}
+    require(len(merged) <= MAX_TERMS, Outcome.TOO_MANY_TERMS)
+    require(find_overlap(list(merged.values())) is None, Outcome.TERMS_OVERLAP)
+    rows = tuple(
+        (term.id, term.year, term.name, term.first, term.last, term.deleted) for term in command.terms
+    )
+    db.executemany("INSERT OR REPLACE INTO school_terms VALUES (?, ?, ?, ?, ?, ?)", rows)
+    return RuleResult(rows, Changes.SCHOOL | Changes.GRADES)
+
+
+def find_overlap(terms: list[SchoolTerm]) -> tuple[SchoolTerm, SchoolTerm] | None:
+    """Return the first two terms that share a day, ignoring deleted ones."""
+    ordered = sorted((term for term in terms if not term.deleted), key=lambda term: term.first)
+    return next(((one, other) for one, other in pairwise(ordered) if other.first <= one.last), None)
+
+
+@query(remote=Remote())
+def list_terms(db: Database) -> list[SchoolTerm]:
+    """Return the terms of all school years by first day, including deleted ones."""
+    return fetch_rows(SchoolTerm, db.execute("SELECT * FROM school_terms ORDER BY first, id"))
