@@ -21,6 +21,7 @@ from lms_desktop.views.courses.dialogs import (
 )
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import (
     attach_menu,
     button,
@@ -59,7 +60,13 @@ class CoursePeoplePage(Page):
             "course.people",
             _("People in this course"),
             [
-                Column(_("Name"), lambda member: member.name, strong=True, presorted=True),
+                Column(
+                    _("Name"),
+                    lambda member: member.name,
+                    strong=True,
+                    presorted=True,
+                    link=student_link(context, self._student_of),
+                ),
                 Column(_("Username"), lambda member: member.username, 170, muted=True),
                 Column("", _format_member_status, 160, tone=lambda member: "accent" if member.staff else ""),
                 Column(_("Group"), self._format_groups, 120, muted=True),
@@ -103,6 +110,10 @@ class CoursePeoplePage(Page):
             first_at_left=True,
         )
         self.set_content(wrap_layout(vbox(actions, self.table, gap=10, margins=(0, 10, 0, 16), stretch=1)))
+
+    def _student_of(self, member: MemberRow) -> tuple[int, str] | None:
+        is_own_student = self.details and self.details.row.teaches and member.person in self.details.progress
+        return (member.person, member.name) if is_own_student else None
 
     async def load(self) -> None:
         self.show_course(await courses_api.load_course_details(self.session, course=self.course))

@@ -63,6 +63,7 @@ PAGES = {
     "grading": ("grading.grading_page", "GradingPage"),
     "gradebook": ("courses.course_page", "CoursePage"),
     "course_grades": ("gradebook.course_grades", "CourseGradesPage"),
+    "student_page": ("students.student_page", "StudentPage"),
     "practice": ("quizzes.attempts.practice", "PracticePage"),
     "ask": ("tutor.tutor_chat", "TutorChatPage"),
     "questions": ("messages.student_messages", "StudentMessagesPage"),

@@ -12,10 +12,12 @@ from typing import Any, Generic, TypeVar
 
 from PySide6.QtCore import (
     QAbstractTableModel,
+    QEvent,
     QItemSelection,
     QItemSelectionModel,
     QModelIndex,
     QPersistentModelIndex,
+    QPoint,
     QRectF,
     QSize,
     Qt,
@@ -26,7 +28,9 @@ from PySide6.QtGui import (
     QFont,
     QFontMetrics,
     QHelpEvent,
+    QHoverEvent,
     QKeyEvent,
+    QMouseEvent,
     QPainter,
     QResizeEvent,
     QShowEvent,
@@ -42,7 +46,9 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
+from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.theme import theme
 
 ROW_HEIGHT = 40
@@ -53,10 +59,27 @@ TEXT_EXTRA_WIDTH = 2 * PADDING + 4
 MIN_STRETCH_WIDTH = 150  # The table scrolls rather than elide a stretch column's text to less.
 MAX_PREFERRED_WIDTH = 480  # per column, in pixels
 MEASURED_ROWS = 50
+LINK_ICON_SIZE = 16
+LINK_WIDTH = LINK_ICON_SIZE + 6  # with the gap before the text
 
 Row = TypeVar("Row")
 Index = QModelIndex | QPersistentModelIndex
 ROOT_INDEX = QModelIndex()
+
+
+@dataclass(frozen=True, slots=True)
+class CellLink(Generic[Row]):
+    """An icon before a cell's text that leads to another page, on a click or on Alt+Enter in its row.
+
+    A click elsewhere in the cell, and Enter, work as in any other cell.
+
+    Attributes:
+        describe: Returns the icon's tooltip, or "" if the row has no link.
+    """
+
+    icon_name: str
+    describe: Callable[[Row], str]
+    follow: Callable[[Row], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +93,7 @@ class Column(Generic[Row]):
         key: The sort key. Defaults to the case-folded text.
         tip: Returns a cell's tooltip. By default, an elided cell shows its text.
         presorted: Rows are supplied in this column's order, as people are in the school's name order.
+        link: Only one column of a table can have one.
     """
 
     title: str
@@ -82,6 +106,7 @@ class Column(Generic[Row]):
     key: Callable[[Row], Any] | None = None
     tip: Callable[[Row], str] | None = None
     presorted: bool = False
+    link: CellLink[Row] | None = None
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
@@ -182,6 +207,8 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
             return QColor(theme.palette.muted)
         if role == Qt.ItemDataRole.FontRole and column.strong:
             return strong_font(QFont())
+        if column.link is not None and column.link.describe(row):
+            return _link_data(column.link, row, role)
         return None
 
     def sort(self, column: int, order: Qt.SortOrder = Qt.SortOrder.AscendingOrder) -> None:
@@ -215,6 +242,16 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
             range(len(rows)), key=keys.__getitem__, reverse=order == Qt.SortOrder.DescendingOrder
         )
         return [rows[number] for number in numbers]
+
+
+def _link_data(link: CellLink[Row], row: Row, role: int) -> Any:
+    if role == Qt.ItemDataRole.DecorationRole:
+        return icon(link.icon_name, "accent")
+    return _link_hint(link, row) if role == Qt.ItemDataRole.AccessibleDescriptionRole else None
+
+
+def _link_hint(link: CellLink[Row], row: Row) -> str:
+    return _("{action} (Alt+Enter)").format(action=link.describe(row))
 
 
 def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
@@ -312,6 +349,7 @@ class Table(QTableView, Generic[Row]):
         self._widths: dict[int, int] = {}  # as last set here; any other width is the user's
         self._preferred_width = 0  # pixels needed to show all but very long texts
         self._max_rows = 0  # height limit in rows; 0 leaves the height to the layout
+        self._pressed_link: tuple[CellLink[Row], Row] | None = None
         self.rows = RowsModel(columns, self, identity=identity)
         self.setModel(self.rows)
         self.setItemDelegate(PillDelegate(self))
@@ -320,6 +358,7 @@ class Table(QTableView, Generic[Row]):
         self.setSelectionMode(modes.ExtendedSelection if multi_select else modes.SingleSelection)
         self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
         self.setShowGrid(False)
+        self.setIconSize(QSize(LINK_ICON_SIZE, LINK_ICON_SIZE))
         self.setTabKeyNavigation(False)
         self.setWordWrap(False)
         self.setVerticalScrollMode(QAbstractItemView.ScrollMode.ScrollPerPixel)
@@ -420,6 +459,7 @@ class Table(QTableView, Generic[Row]):
         column = self.rows.columns[number]
         is_prose = column.tone is None and not column.right
         limit = (column.width or MIN_STRETCH_WIDTH) if is_prose else MAX_PREFERRED_WIDTH
+        limit += LINK_WIDTH if column.link else 0
         limit = min(limit, self.viewport().width())  # Scrolling would not show any more of the column.
         return max(min(needed, limit), self.title_width(number), self.horizontalHeader().minimumSectionSize())
 
@@ -434,6 +474,7 @@ class Table(QTableView, Generic[Row]):
         metrics = QFontMetrics(strong_font(self.font()) if column.strong else self.font())
         texts = [column.text(row) for row in self.rows.rows[:MEASURED_ROWS]]
         padding = TEXT_EXTRA_WIDTH if column.tone is None else CELL_EXTRA_WIDTH
+        padding += LINK_WIDTH if column.link else 0
         return max(map(metrics.horizontalAdvance, texts), default=0) + padding
 
     def fit_to_rows(self, max_rows: int = 12) -> None:
@@ -471,9 +512,51 @@ class Table(QTableView, Generic[Row]):
                 self.scrollTo(self.rows.index(number, 0))
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Activate the selected row on Enter."""
+        """Activate the selected row on Enter, and follow its link on Alt+Enter."""
         row = self.selected_row()
-        if row is not None and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+        if row is None or event.key() not in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+            super().keyPressEvent(event)
+        elif event.modifiers() & Qt.KeyboardModifier.AltModifier and (link := self._link):
+            link.follow(row)
+        else:
             self.row_activated.emit(row)
-            return
-        super().keyPressEvent(event)
+
+    @property
+    def _link(self) -> CellLink[Row] | None:
+        return next((column.link for column in self.rows.columns if column.link), None)
+
+    def _link_at(self, point: QPoint) -> tuple[CellLink[Row], Row] | None:
+        """Return the link whose icon is at a point of the viewport, with its row."""
+        index = self.indexAt(point)
+        link = self.rows.columns[index.column()].link if index.isValid() else None
+        if link is None or point.x() - self.visualRect(index).left() >= PADDING + LINK_ICON_SIZE:
+            return None
+        row = self.rows.row_at(index.row())
+        return (link, row) if link.describe(row) else None
+
+    def mousePressEvent(self, event: QMouseEvent) -> None:
+        is_plain = event.button() == Qt.MouseButton.LeftButton and not event.modifiers()
+        self._pressed_link = self._link_at(event.position().toPoint()) if is_plain else None
+        super().mousePressEvent(event)
+
+    def mouseReleaseEvent(self, event: QMouseEvent) -> None:
+        """Follow a link that was clicked. Dragging from it selects rows instead."""
+        pressed = self._pressed_link
+        self._pressed_link = None
+        super().mouseReleaseEvent(event)
+        released = self._link_at(event.position().toPoint())
+        if pressed and released and self._identity(pressed[1]) == self._identity(released[1]):
+            link, row = released
+            link.follow(row)
+
+    def viewportEvent(self, event: QEvent) -> bool:
+        """Give a link's icon its own pointer and tooltip."""
+        if isinstance(event, QHoverEvent):
+            is_on_link = self._link_at(event.position().toPoint()) is not None
+            self.viewport().setCursor(
+                Qt.CursorShape.PointingHandCursor if is_on_link else Qt.CursorShape.ArrowCursor
+            )
+        elif isinstance(event, QHelpEvent) and (target := self._link_at(event.pos())):
+            QToolTip.showText(event.globalPos(), plain_tooltip(_link_hint(*target)), self)
+            return True
+        return super().viewportEvent(event)

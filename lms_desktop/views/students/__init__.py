@@ -1,0 +1,1 @@
+"""The page per student, and the list of students who need attention."""
