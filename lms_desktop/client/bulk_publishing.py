@@ -187,7 +187,7 @@ async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem])
     bank = ItemBank(session, course)
     edits = []
     for item in items:
-        if item.draft is None or not has_passed(item.due, now):
+        if item.draft is None or not (item.summary.expects_work and has_passed(item.due, now)):
             continue
         if item.quiz_draft is None:
             assert isinstance(item.draft, Draft)

@@ -27,6 +27,7 @@ class CalendarEntry:
         due: Unix time in ms. For a student, it includes their extension.
         is_done: The student has submitted or has a grade, and is not asked to resubmit.
         students: For staff, the names of the students whose extension ends then.
+        status: A student's own status. None for staff.
     """
 
     course: CourseRow
@@ -34,6 +35,7 @@ class CalendarEntry:
     due: int
     is_done: bool = False
     students: tuple[str, ...] = ()
+    status: SubmissionStatusRow | None = None
 
     @property
     def note(self) -> str:
@@ -79,7 +81,7 @@ def _for_student(
         if status is None or status.exempt or status.is_waived or status.is_inactive:
             continue
         is_done = bool(status.submission or status.released) and not status.needs_resubmission
-        yield replace(entry, due=status.due, is_done=is_done)
+        yield replace(entry, due=status.due, is_done=is_done, status=status)
 
 
 async def _with_extensions(

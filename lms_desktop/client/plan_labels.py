@@ -94,7 +94,9 @@ class PlanLabels:
         parts = []
         if course.teaches and item.summary.selected_only:
             parts.append(_("assigned to nobody") if item.needs_selection else _("for selected students"))
-        if course.is_staff and course.students and item.record and not item.archived:
+        if course.teaches and not item.summary.expects_work:
+            parts.append(_("nothing to submit"))
+        elif course.is_staff and course.students and item.record and not item.archived:
             parts.append(
                 ngettext("{n} submission", "{n} submissions", count).format(n=count)
                 if item.is_coursework

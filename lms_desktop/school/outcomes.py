@@ -91,6 +91,7 @@ class Outcome(IntEnum):
     ASSIGNMENT_CLOSED = 100
     ASSIGNMENT_NOT_OPEN = 520
     DATES_OUT_OF_ORDER = 521
+    NOTHING_TO_SUBMIT = 250
     SUBMISSION_REPLACED = 101
     PAST_DUE = 102
     ALREADY_GRADED = 103
@@ -286,6 +287,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.ON_STAFF: N_("This person is still teaching a course. Remove them from its staff first."),
     Outcome.STILL_ENROLLED: N_("This person is still enrolled in a course. Unenrol them first."),
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),
+    Outcome.NOTHING_TO_SUBMIT: N_("There is nothing to submit for this assignment."),
     Outcome.ASSIGNMENT_NOT_OPEN: N_("This assignment is not open yet. Try again after its opening date."),
     Outcome.DATES_OUT_OF_ORDER: N_(
         "The opening date, the due date and the closing date must be in that order. Correct the dates."

@@ -41,6 +41,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     points INTEGER,
     scale BLOB,
     grading INTEGER,
+    submission_type INTEGER,
     max_bytes INTEGER,
     selected_only INTEGER,
     manifest BLOB,
@@ -64,6 +65,7 @@ _DENORMALISED_FIELDS = (
     "zone",
     "points",
     "grading",
+    "submission_type",
     "max_bytes",
     "selected_only",
 )

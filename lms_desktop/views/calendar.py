@@ -54,13 +54,12 @@ class CalendarButton(RowButton):
         due = to_local(entry.due, zone)
         course = entry.course
         title = entry.row.content.title
-        is_practice = entry.row.quiz is not None and entry.row.quiz.practice
         status = ""
         tone = ""
         if entry.is_done:
             status = _("Done")
             tone = "success"
-        elif not (course.teaches or is_practice) and has_passed(entry.due, now_ms()):
+        elif entry.status is not None and entry.status.is_missing(now_ms()):
             status = _("Missing")
             tone = "danger"
         content = vbox(

@@ -244,9 +244,10 @@ class TeachingDashboard(DashboardPage):
         ]
 
     def _build_grading_row(self, item: GradingSummaryRow) -> RowButton:
-        counts = [
-            _("{submitted} of {enrolled} submitted").format(submitted=item.submitted, enrolled=item.enrolled)
-        ]
+        submitted = _("{submitted} of {enrolled} submitted").format(
+            submitted=item.submitted, enrolled=item.enrolled
+        )
+        counts = [submitted if item.expects_work else _("nothing to submit")]
         if item.released:
             counts.append(ngettext("{n} released", "{n} released", item.released).format(n=item.released))
         pills = (
@@ -444,7 +445,7 @@ class StudentDashboard(DashboardPage):
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
-            _subtitle(item.course_title, due),
+            _subtitle(item.course_title, due, "" if item.expects_work else _("nothing to submit")),
             leading=self.course_icon("assignment", item.course),
             trailing=(pill(time_left, tone),) if time_left else (),
             accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),

@@ -34,6 +34,7 @@ _REASONS: Final[dict[int, str]] = {
     Outcome.UNKNOWN_ASSIGNMENT: N_("The assignment had been unpublished."),
     Outcome.ASSIGNMENT_CLOSED: N_("The assignment had closed."),
     Outcome.ASSIGNMENT_NOT_OPEN: N_("The assignment was not open yet."),
+    Outcome.NOTHING_TO_SUBMIT: N_("The assignment no longer took submissions."),
     Outcome.INVALID_PERMIT: N_("The extension could not be verified."),
     Outcome.NO_ATTEMPTS_LEFT: N_("No attempts were left."),
     Outcome.NO_OPEN_ATTEMPT: N_("The attempt was not in progress."),
@@ -48,6 +49,7 @@ _PREVENTS_RESUBMISSION: Final = frozenset(
         Outcome.ASSIGNMENT_ARCHIVED,
         Outcome.UNKNOWN_ASSIGNMENT,
         Outcome.ASSIGNMENT_CLOSED,
+        Outcome.NOTHING_TO_SUBMIT,
         Outcome.NO_ATTEMPTS_LEFT,
         Outcome.NO_OPEN_ATTEMPT,
     }

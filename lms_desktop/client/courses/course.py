@@ -491,6 +491,8 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
         return _("submitted")
     if status.held is not None:
         return _("waiting to be accepted")
+    if not status.expects_work:
+        return _("nothing to submit")
     if status.is_waived:
         return _("not required")
     return format_unsubmitted(status.due, zone, now)

@@ -125,7 +125,8 @@ class PlanItem(NamedTuple):
         """False for headings, and for undone work that the student need not do."""
         if self.status is None:
             return not self.is_heading
-        return self.is_done or not (self.status.exempt or self.status.is_waived)
+        is_optional = self.status.exempt or self.status.is_waived or not self.status.expects_work
+        return self.is_done or not is_optional
 
 
 @dataclass(frozen=True)

@@ -30,6 +30,7 @@ class SubmissionState(StrEnum):
     LATE = "late"
     EXEMPT = "exempt"
     NOT_ASSIGNED = "not_assigned"
+    NOTHING_TO_SUBMIT = "nothing_to_submit"
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +55,8 @@ class SubmissionList:
         """Classify a student's submission as of `now_ms`."""
         if status.exempt:
             return SubmissionState.EXEMPT if status.is_assigned else SubmissionState.NOT_ASSIGNED
+        if status.timing is None and not status.expects_work:
+            return SubmissionState.NOTHING_TO_SUBMIT
         if status.timing is None:
             return (
                 SubmissionState.OVERDUE
@@ -221,6 +224,8 @@ def _find_effects(
     if status.extended is not None:
         extended = new.reason is deadlines.DeadlineSource.EXTENSION
         effects.append(_Effect.KEEPS_EXTENSION if extended else _Effect.LOSES_EXTENSION)
+    if not status.expects_work:
+        return effects
     if status.submitted is None:
         overdue = deadlines.has_passed(deadlines.enforced_due(new.due, status.absences), now_ms)
         was_overdue = deadlines.has_passed(status.enforced_due, now_ms)

@@ -181,7 +181,7 @@ def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookL
 
 def _calculate_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell, now: int) -> GradebookCell:
     due = deadlines.NO_DUE_DATE
-    if item.assignment is not None:
+    if item.assignment is not None and item.assignment.content.expects_work:
         due = deadlines.effective_deadline(item.assignment.content.due, cell.extended).due
         due = deadlines.enforced_due(due, cell.absences)
 

@@ -192,6 +192,7 @@ def _revision_events(row: AssignmentRow, revisions: Sequence[RevisionRow[Assignm
             _maximum_reason(old, new),
             _("Due date changed") if old.due != new.due else "",
             _("Grading type changed") if old.grading != new.grading else "",
+            _("Submission type changed") if old.expects_work != new.expects_work else "",
         )
         events.append(_Event(later.timestamp, reason, [changes.set_assignment(row.assignment, old)]))
     return events + [_due_event(past.content.due) for past in revisions]

@@ -137,7 +137,7 @@ async def download_submissions(
         _HEADINGS,
         await asyncio.to_thread(_index_rows, grading_list, jobs, failed, session.zone),
     )
-    missing = sum(student.current_version is None for student in grading_list.rows)
+    missing = sum(student.current_version is None and student.expects_work for student in grading_list.rows)
     names = {student.student: student.name for student in grading_list.rows}
     failures = tuple((names[student], reason) for student, reason in failed.items())
     return DownloadResult(target, written, skipped, modified, missing, failures)
@@ -283,7 +283,8 @@ def _index_rows(
         common = (student.username, student.name)
         due = format_iso_time(student.due, zone)
         if job is None or student.student in failed:
-            status = "missing" if student.current_version is None else "failed"
+            absent = "missing" if student.expects_work else "nothing to submit"
+            status = absent if student.current_version is None else "failed"
             lines.append((*common, "", status, None, "", due, "", None, "", "", assignment))
             continue
         version = job.submission.version

@@ -78,7 +78,7 @@ def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tu
     value = student.latest_grade or GradeContent()
     version = student.counted_version
     state = "none" if student.released is None else "released"
-    status = "missing"
+    status = "missing" if student.expects_work else "nothing to submit"
     if student.exempt:
         status = "exempt"
     elif version is not None:

@@ -794,7 +794,7 @@ def _release_warning(row: GradingRow) -> str:
         return _("answers to grade")
     if row.held is not None:
         return _("Rejected") if row.is_held_rejected else _("After closing")
-    if row.current_version is None:
+    if row.current_version is None and row.expects_work:
         return _("not submitted")
     if row.is_outdated:
         return _("newer version not graded")
@@ -857,7 +857,7 @@ async def _find_arrivals(session: Session, assignment: int, rows: Sequence[Gradi
 
 
 def _is_zero_for_missing_work(row: GradingRow, grade: GradeContent | None) -> bool:
-    return grade is not None and grade.points == 0 and row.current_version is None
+    return grade is not None and grade.points == 0 and row.current_version is None and row.expects_work
 
 
 async def regrade(

@@ -16,7 +16,6 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
-from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.grading.grades import list_student_grades
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -74,11 +73,17 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
         return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
     if entry.held is not None:
         return _("Rejected") if entry.is_held_rejected else _("After closing"), "warning"
+    return _unsubmitted_badge(entry)
+
+
+def _unsubmitted_badge(entry: StudentGradeEntry) -> tuple[str, str]:
+    if not entry.expects_work:
+        return _("Nothing to submit"), ""
     if entry.is_practice:
         return _("Practice"), ""
     if entry.is_waived:
         return _("Not required"), ""
-    return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")
+    return (_("Missing"), "danger") if entry.is_missing(now_ms()) else (_("Not submitted"), "")
 
 
 def format_score(entry: StudentGradeEntry) -> str:

@@ -10,6 +10,7 @@ from lms_desktop.client.quizzes.proctoring import grant_attempt
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.quizzes.quizzes import QuizRow, get_quiz
 
 
@@ -28,6 +29,8 @@ async def return_for_resubmission(
         InvalidInputError: The student could not resubmit by then, the grade cannot be released, or there is
             no quorum.
     """
+    if not row.expects_work:
+        raise InvalidInputError(outcome_message(Outcome.NOTHING_TO_SUBMIT))
     now = await session.now_ms()
     assignment = row.assignment
     if has_passed(due_ms, max(now, row.due)):

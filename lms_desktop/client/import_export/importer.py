@@ -47,6 +47,7 @@ from lms_desktop.import_export.questions.conversion import content_key, fit_to_s
 from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import Announcement, list_announcements
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.courses.sections import Section
@@ -165,7 +166,8 @@ class CourseImport:
             on_progress(done, len(items))
             if item.plan_id not in self._present:
                 try:
-                    item = await self._store_images(self._with_supported_dates(replace(item, notes=())))
+                    item = self._with_supported_type(replace(item, notes=()))
+                    item = await self._store_images(self._with_supported_dates(item))
                     await self._add_item(item, options)
                 except _ITEM_ERRORS as error:
                     item = item.skipped(str(error))
@@ -269,6 +271,14 @@ class CourseImport:
                 text = re.sub(rf"!\[([^]]*)\]\({placeholder}\)(?:\{{width=\d+\}})?", r"\1", text)
                 item = item.with_notes(error.message)
         return replace(item, text=text)
+
+    def _with_supported_type(self, item: CourseItem) -> CourseItem:
+        """Ask for files instead of nothing, and report it, if the school cannot use that type yet."""
+        work = item.assignment
+        if work is None or work.expects_work or self._session.supports(work.submission_type):
+            return item
+        note = _("It asks for files. “Nothing to submit” needs every computer to be updated.")
+        return replace(item, assignment=replace(work, submission_type=SubmissionType.FILES)).with_notes(note)
 
     def _with_supported_dates(self, item: CourseItem) -> CourseItem:
         """Leave out and report the opening and closing dates if the school cannot use them yet."""

@@ -6,6 +6,7 @@ from lms_desktop.client.formatting import format_deadline, format_unsubmitted
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.deadlines import format_interval
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
 
@@ -40,7 +41,7 @@ class StudentDeadline:
     @property
     def is_overdue(self) -> bool:
         """Whether a submission made now would be late."""
-        return deadlines.has_passed(self.status.due, self.now)
+        return self.status.expects_work and deadlines.has_passed(self.status.due, self.now)
 
     @property
     def can_unsubmit(self) -> bool:
@@ -75,6 +76,8 @@ class StudentDeadline:
         return self._unsubmitted_summary()
 
     def _unsubmitted_summary(self) -> str:
+        if not self.status.expects_work:
+            return _("nothing to submit")
         if self.status.is_waived:
             return _("not required")
         if self.is_upcoming:
@@ -95,6 +98,11 @@ class StudentDeadline:
             return _("This is not assigned to you. It is not due and does not count towards your grade.")
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
+        if not self.status.expects_work:
+            return outcome_message(Outcome.NOTHING_TO_SUBMIT)
+        return self._dates_text()
+
+    def _dates_text(self) -> str:
         if self.is_upcoming:
             return self.opening_text()
         if self.status.is_waived and self.accepts_submissions:

@@ -73,7 +73,7 @@ def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
     elif details.current_version or details.grade or deadline.status.exempt:
         tone = "success"
     else:
-        is_missing = deadline.accepts_submissions and deadline.is_overdue and not deadline.status.is_practice
+        is_missing = deadline.accepts_submissions and deadline.status.is_missing(deadline.now)
         tone = "danger" if is_missing else "accent"
     return deadline.summary.capitalize(), tone
 

@@ -191,7 +191,8 @@ async def load_unseen_assignments(
 
 async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) -> None:
     """Clear the student's notification of a new assignment. Offline it stays, to keep the outbox for work."""
-    if status.is_inactive or not (status.is_outstanding or status.is_practice):
+    is_announced = status.is_outstanding or status.is_practice or not (status.expects_work or status.exempt)
+    if status.is_inactive or not is_announced:
         return
     if status.assignment not in await load_unseen_assignments(session, [status]):
         return

@@ -32,6 +32,7 @@ from lms_desktop.school.deadlines import (
     has_passed,
     to_local,
 )
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submission_status import (
     list_graded_assignments,
     list_outstanding_assignments,
@@ -146,6 +147,8 @@ async def _answer_for_assignment(
     session: Session, state: _AssignmentState, reason: RelevanceReason
 ) -> list[str]:
     """Return the answer's sentences, most important first."""
+    if not state.row.content.expects_work and _is_about_submitting(state, reason):
+        return [outcome_message(Outcome.NOTHING_TO_SUBMIT), *_describe_due_date(state)]
     details = state.details
     match reason:
         case RelevanceReason.MISSING if details is not None:
@@ -164,6 +167,13 @@ async def _answer_for_assignment(
         case RelevanceReason.POINTS | RelevanceReason.GRADE | RelevanceReason.FEEDBACK:
             return _describe_points(state.row)
     return _describe_due_date(state)
+
+
+def _is_about_submitting(state: _AssignmentState, reason: RelevanceReason) -> bool:
+    """Return whether the question assumes that the student has yet to submit."""
+    if reason is RelevanceReason.ARRIVED:
+        return state.details is None or not (state.details.current_version or state.details.pending)
+    return reason in (RelevanceReason.MISSING, RelevanceReason.LATE, RelevanceReason.HOW_TO_SUBMIT)
 
 
 # Course-wide answers
@@ -251,7 +261,7 @@ def _describe_due_date(state: _AssignmentState) -> list[str]:
         lines.append(details.deadline.late_policy_text())
     elif details.current_version is not None:
         lines.append(_("You have submitted it."))
-    elif has_passed(state.due, state.now):
+    elif details.deadline.is_overdue:
         lines.append(_describe_late_policy(state)[0])
     return lines
 
@@ -326,7 +336,7 @@ def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails)
     """Explain why the student has no current submission."""
     if details.pending:
         return [_("Your submission is saved on this computer and will sync automatically.")]
-    if state.is_exempt:
+    if state.is_exempt or not state.row.content.expects_work:
         return [details.deadline.late_policy_text()]
     if held := details.deadline.held_text():
         return [held]

@@ -31,6 +31,7 @@ from lms_desktop.import_export.courses.parsing import (
     plain_text,
 )
 from lms_desktop.import_export.questions.xml_tree import Element, child_text
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
@@ -88,14 +89,22 @@ def _read_coursework(entry: SourceItem, settings: Element, dropped: dict[str, ob
     )
 
 
+def _submission_type(types: set[str], *, has_text: bool) -> SubmissionType:
+    if types <= {"none", "on_paper", "not_graded"}:
+        return SubmissionType.NONE
+    is_typed = has_text and not types & {"online_upload", "media_recording"}
+    return SubmissionType.TEXT if is_typed else SubmissionType.FILES
+
+
 def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> None:
     types = set(child_text(settings, "submission_types").split(","))
     grading = child_text(settings, "grading_type")
     has_text = bool(types & {"online_text_entry", "online_url"})
+    submission_type = _submission_type(types, has_text=has_text)
     entry.set_assignment(
         0 if grading == "not_graded" else hundredths(settings, "points_possible"),
         _date(settings, "due_at"),
-        is_typed=has_text and not types & {"online_upload", "media_recording"},
+        submission_type=submission_type,
         is_pass_fail=grading == "pass_fail",
         suffixes=[] if has_text else re.findall(r"\w[\w.]*", child_text(settings, "allowed_extensions")),
     )
@@ -108,7 +117,7 @@ def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> N
         _("number of attempts"): integer(settings, "allowed_attempts") > 0,
         _("grading scale"): grading in ("letter_grade", "gpa_scale"),
         _("file types"): has_text and child_text(settings, "allowed_extensions"),
-        _("submission type"): not has_text and "online_upload" not in types,
+        _("submission type"): submission_type.expects_work and not (has_text or "online_upload" in types),
         _("rubric"): not criteria and (key or is_set(settings, "rubric_external_identifier")),
     }
     _read_coursework(entry, settings, dropped)

@@ -36,6 +36,7 @@ from lms_desktop.import_export.courses.parsing import (
 from lms_desktop.import_export.questions.html_text import text_to_html
 from lms_desktop.import_export.questions.reader import QuizGroup, read_package_questions
 from lms_desktop.import_export.questions.xml_tree import Element, child_text
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
@@ -415,7 +416,8 @@ class _CartridgeReader:
             float(child(root, "gradable").get("points_possible") or 100) if is_set(root, "gradable") else 0
         )
         formats = root.xpath("submission_formats/format/@type")
-        entry.set_assignment(round(points * 100), 0, is_typed=bool(formats) and "file" not in formats)
+        submission_type = SubmissionType.TEXT if formats and "file" not in formats else SubmissionType.FILES
+        entry.set_assignment(round(points * 100), 0, submission_type=submission_type)
 
     def _read_topic(self, entry: SourceItem, members: list[str]) -> None:
         self._read_document(entry, Kind.PAGE, members[0])

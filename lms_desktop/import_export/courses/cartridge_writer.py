@@ -22,7 +22,7 @@ from lms_desktop.import_export.courses.parsing import clean_text
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.xml_tree import Element
 from lms_desktop.import_export.report import ImportRow
-from lms_desktop.school.courses.assignments import GradingType, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, content_to_html
 
 QUESTIONS_FILE: Final = "questions-moodle.xml"
@@ -35,6 +35,7 @@ def _maker(namespace: str) -> ElementMaker:
 _CC: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imscp_v1p1")
 _LINK: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imswl_v1p3")
 _ASSIGNMENT: Final = _maker("http://www.imsglobal.org/xsd/imscc_extensions/assignment")
+_CANVAS: Final = _maker("http://canvas.instructure.com/xsd/cccv1p0")
 _COURSE_LOM: Final = _maker("http://ltsc.ieee.org/xsd/imsccv1p3/LOM/manifest")
 _LOM: Final = _maker("http://ltsc.ieee.org/xsd/imsccv1p3/LOM/resource")
 
@@ -152,7 +153,6 @@ class CartridgeWriter:
         assert item.assignment is not None
         make = _ASSIGNMENT
         points = item.assignment.points
-        is_typed = item.assignment.submission_type is SubmissionType.TEXT
         files = [make.attachment(href=f"../{quote(file.path)}", role="Learner") for file in item.files]
         return _serialise(
             make.assignment(
@@ -160,7 +160,7 @@ class CartridgeWriter:
                 make.text(self._html(item, "$IMS-CC-FILEBASE$"), texttype="text/html"),
                 *([make.attachments(*files)] if files else []),
                 make.gradable("true" if points else "false", points_possible=f"{points / 100:.2f}"),
-                make.submission_formats(make.format(type="text" if is_typed else "file")),
+                _submission_settings(item.assignment),
                 identifier=f"assignment{item.plan_id}",
             )
         )
@@ -192,6 +192,21 @@ def _main_path(item: CourseItem) -> str:
     if item.kind in (Kind.ASSIGNMENT, Kind.QUIZ, Kind.ANNOUNCEMENT):
         return ""
     return f"items/{item.plan_id}.html" if item.text else next((file.path for file in item.files), "")
+
+
+def _submission_settings(assignment: Assignment) -> Element:
+    """Common Cartridge has no format for nothing to submit, so that uses Canvas's extension."""
+    make = _ASSIGNMENT
+    if assignment.expects_work:
+        is_typed = assignment.submission_type is SubmissionType.TEXT
+        return make.submission_formats(make.format(type="text" if is_typed else "file"))
+    return make.extensions(
+        _CANVAS.assignment(
+            _CANVAS.points_possible(f"{assignment.points / 100:.2f}"),
+            _CANVAS.grading_type("points" if assignment.points else "not_graded"),
+            _CANVAS.submission_types("on_paper" if assignment.points else "none"),
+        )
+    )
 
 
 def _heading(item: CourseItem) -> Element:

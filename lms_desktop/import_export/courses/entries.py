@@ -140,7 +140,7 @@ class SourceItem:
         points: int,
         due: int,
         *,
-        is_typed: bool,
+        submission_type: SubmissionType,
         is_pass_fail: bool = False,
         suffixes: Sequence[str] = (),
         max_bytes: int = 0,
@@ -148,7 +148,7 @@ class SourceItem:
         """Make it an assignment. `due` is in ms UTC or 0, and `suffixes` are the accepted file types."""
         grading = GradingType.POINTS if points else GradingType.UNGRADED
         patterns = tuple(f"*.{suffix}" for suffix in suffixes)
-        is_limited = not is_typed and 0 < len(patterns) <= MAX_FILE_PATTERNS
+        is_limited = submission_type is SubmissionType.FILES and 0 < len(patterns) <= MAX_FILE_PATTERNS
         self.kind = Kind.ASSIGNMENT
         self.assignment = Assignment(
             clean_title(self.title),
@@ -161,7 +161,7 @@ class SourceItem:
             required_files_only=is_limited,
             max_bytes=min(max(max_bytes, DEFAULT_SUBMISSION_BYTES), MAX_SUBMISSION_BYTES),
             grading=GradingType.COMPLETION if is_pass_fail else grading,
-            submission_type=SubmissionType.TEXT if is_typed else SubmissionType.FILES,
+            submission_type=submission_type,
         )
 
     def set_dates(self, opens: int, closes: int) -> None:

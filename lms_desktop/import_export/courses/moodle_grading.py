@@ -36,6 +36,7 @@ from lms_desktop.import_export.courses.parsing import (
 from lms_desktop.import_export.questions.moodle_backup import BackupQuestions
 from lms_desktop.import_export.questions.reader import QuizGroup
 from lms_desktop.import_export.questions.xml_tree import Element, child_text
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
@@ -152,6 +153,13 @@ def read_quiz(entry: SourceItem, quiz: Element, questions: QuestionIndex) -> Non
     )
 
 
+def _submission_type(assign: Element, *, has_text: bool, has_files: bool) -> SubmissionType:
+    if has_text or has_files:
+        return SubmissionType.FILES if has_files else SubmissionType.TEXT
+    is_offline = is_set(assign, "nosubmissions") or child_text(assign, "assignmenttype") == "offline"
+    return SubmissionType.NONE if is_offline else SubmissionType.FILES
+
+
 def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None:
     def option(plugin: str, name: str) -> Element:
         return child(
@@ -168,10 +176,11 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
     if points < 0:  # the ID of a scale
         steps = len(child_text(scales, f"scale[@id='{-points // 100}']/scale").split(","))
         points = 100 * steps
+    submission_type = _submission_type(assign, has_text=has_text, has_files=has_files)
     entry.set_assignment(
         points,
         (integer(assign, "duedate") or integer(assign, "timedue")) * 1000,
-        is_typed=has_text and not has_files,
+        submission_type=submission_type,
         is_pass_fail=steps == 2,
         suffixes=[name[1:] for name in types if has_suffixes],
         max_bytes=integer(option("file", "maxsubmissionsizebytes"), "value"),
@@ -186,7 +195,7 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
             _("anonymous grading"): is_set(assign, "blindmarking"),
             _("grading scale"): steps not in (0, 2),
             _("file types"): types and not has_suffixes,
-            _("submission type"): not (has_text or has_files),
+            _("submission type"): submission_type.expects_work and not (has_text or has_files),
         }
     )
 

@@ -80,14 +80,25 @@ class GradingType(IntEnum):
     """There are no points possible, and it does not count towards the course total."""
 
 
-@values_since(DISCUSSION=2)
+@values_since(NONE=2, DISCUSSION=2)
 class SubmissionType(IntEnum):
     """What the app asks students for. A typed answer is submitted as a text file."""
 
     FILES = 0
     TEXT = 1
+    NONE = 2
+    """Reading, or work on paper. Staff may still grade it."""
     DISCUSSION = 3
     """The assignment is a topic of a class discussion, and students post in it. See `school.discussions`."""
+
+    @property
+    def expects_work(self) -> bool:
+        """Whether students submit anything. If not, the assignment is never missing or late."""
+        return self is not SubmissionType.NONE
+
+
+EXPECTS_WORK_SQL = f"(r.submission_type <> {SubmissionType.NONE:d})"
+"""`SubmissionType.expects_work` for the revision aliased ``r``."""
 
 
 class TopicMode(IntEnum):
@@ -134,6 +145,12 @@ class Assignment(Record):
     selected_only: bool = False
     opens: Annotated[Timestamp | None, Since(2)] = None
     closes: Annotated[Timestamp | None, Since(2)] = None
+
+    @property
+    def expects_work(self) -> bool:
+        """See `SubmissionType.expects_work`."""
+        return self.submission_type.expects_work
+
     topic_mode: Annotated[TopicMode, Since(2)] = TopicMode.OPEN
 
     @property
@@ -240,6 +257,7 @@ class AssignmentInfo(NamedTuple):
     closed_at: int | None
     opens: int | None
     closes: int | None
+    expects_work: bool
 
     def availability(self, extension: int | None, arrived: int | None = None) -> deadlines.Availability:
         """Return when a student may submit, given the end of their extension (Unix ms).
@@ -278,9 +296,9 @@ class AssignmentInfo(NamedTuple):
 
 def require_assignment(db: Database, number: int) -> AssignmentInfo:
     """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
-    sql = """
+    sql = f"""
         SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes,
-            a.closed_at, r.opens, r.closes
+            a.closed_at, r.opens, r.closes, {EXPECTS_WORK_SQL}
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
         """
     return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))

@@ -3,7 +3,7 @@
 from enum import IntEnum
 from typing import Annotated
 
-from lms_desktop.school.courses.assignments import Assignment, GradingType
+from lms_desktop.school.courses.assignments import EXPECTS_WORK_SQL, Assignment, GradingType
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -43,6 +43,7 @@ class ItemSummary(Row):
     selected_only: bool = False
     opens: Annotated[int | None, Since(2)] = None
     closes: Annotated[int | None, Since(2)] = None
+    expects_work: Annotated[bool, Since(2)] = True
 
 
 def summarise(content: Section | Material | Assignment) -> ItemSummary:
@@ -62,6 +63,7 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
             selected_only=content.selected_only,
             opens=content.opens,
             closes=content.closes,
+            expects_work=content.expects_work,
         )
     if content.link:
         return ItemSummary(ItemKind.LINK, title, content.link)
@@ -102,9 +104,9 @@ def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
 @query(remote=Remote("person", where=_is_listed, blank={"has_overrides": False}))
 def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
     """Return all entries of a course's plan in order."""
-    sql = """
+    sql = f"""
         SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
-            r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes,
+            r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes, {EXPECTS_WORK_SQL},
             coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision,
             EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record)
         FROM school_plan p
@@ -118,7 +120,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
         sql, (person, course)
     ):
-        title, due, points, grading, selected_only, opens, closes, *flags = rest
+        title, due, points, grading, selected_only, opens, closes, expects_work, *flags = rest
         summary = None
         if assignment:
             kind = ItemKind.QUIZ if is_quiz else ItemKind.ASSIGNMENT
@@ -131,6 +133,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
                 selected_only=bool(selected_only),
                 opens=opens,
                 closes=closes,
+                expects_work=bool(expects_work),
             )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))

@@ -10,7 +10,12 @@ from typing import Annotated, Any
 
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.school import deadlines
-from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import (
+    EXPECTS_WORK_SQL,
+    AssignmentRow,
+    GradingType,
+    SubmissionType,
+)
 from lms_desktop.school.courses.courses import CourseRow, can_view_student_sql, teaches_student_sql
 from lms_desktop.school.courses.overrides import (
     ACCOMMODATIONS_CTE,
@@ -95,6 +100,7 @@ class SubmissionStatusRow(Row):
         held: The newest submission that arrived after closing or was rejected, and that staff can accept.
         is_held_rejected: It was rejected.
         is_practice: It is a practice quiz, which nobody has to submit.
+        submission_type: Always the default until the school has rules version 2.
     """
 
     course: int
@@ -131,6 +137,12 @@ class SubmissionStatusRow(Row):
     held: Annotated[int | None, Since(2)] = None
     is_practice: Annotated[bool, Since(2)] = False
     is_held_rejected: Annotated[bool, Since(2)] = False
+    submission_type: Annotated[SubmissionType, Since(2)] = SubmissionType.FILES
+
+    @property
+    def expects_work(self) -> bool:
+        """See `SubmissionType.expects_work`."""
+        return self.submission_type.expects_work
 
     @property
     def is_assigned(self) -> bool:
@@ -144,13 +156,13 @@ class SubmissionStatusRow(Row):
 
     @property
     def enforced_due(self) -> int:
-        """`due`, or `NO_DUE_DATE` if the student was not enrolled at that time."""
-        return deadlines.enforced_due(self.due, self.absences)
+        """`due`, or `NO_DUE_DATE` if no work is expected or the student was not enrolled at that time."""
+        return deadlines.enforced_due(self.due, self.absences) if self.expects_work else deadlines.NO_DUE_DATE
 
     @property
     def is_waived(self) -> bool:
         """Whether the work is optional, because it was due while the student was not enrolled."""
-        return self.enforced_due != self.due
+        return deadlines.enforced_due(self.due, self.absences) != self.due
 
     @property
     def deadline(self) -> deadlines.Deadline:
@@ -164,7 +176,7 @@ class SubmissionStatusRow(Row):
 
     def accepts_submissions(self, now: int) -> bool:
         """Return whether this student can submit at `now` (Unix ms)."""
-        return not self.is_inactive and self.availability.is_open(now)
+        return self.expects_work and not self.is_inactive and self.availability.is_open(now)
 
     @property
     def is_late(self) -> bool:
@@ -174,7 +186,24 @@ class SubmissionStatusRow(Row):
     @property
     def is_outstanding(self) -> bool:
         """Whether the student still has to submit, whether or not the due date has passed."""
-        return self.submission is None and not (self.exempt or self.is_waived or self.is_practice)
+        is_optional = self.exempt or self.is_waived or self.is_practice
+        return self.expects_work and self.submission is None and not is_optional
+
+    def is_missing(self, now: int) -> bool:
+        """Return whether the student has to submit, and the due date has passed at `now` (Unix ms)."""
+        return self.is_outstanding and deadlines.has_passed(self.due, now)
+
+    def is_to_do(self, now: int) -> bool:
+        """Return whether it is on the student's to-do list at `now` (Unix ms).
+
+        With nothing to submit, only its due date or a grade can end that, so it needs a due date.
+        """
+        if self.is_inactive or self.availability.has_closed(now):
+            return False
+        if self.expects_work:
+            return self.is_outstanding or self.needs_resubmission
+        is_ahead = self.due != deadlines.NO_DUE_DATE and not deadlines.has_passed(self.due, now)
+        return is_ahead and self.submission is None and self.released is None and not self.exempt
 
     @property
     def needs_grading(self) -> bool:
@@ -232,6 +261,7 @@ def initial_status(row: AssignmentRow, course: CourseRow) -> SubmissionStatusRow
         opens=row.content.opens,
         closes=row.content.closes,
         is_practice=row.quiz is not None and row.quiz.practice,
+        submission_type=row.content.submission_type,
     )
 
 
@@ -269,10 +299,11 @@ _HAS_VERSION_2 = "(SELECT rules_version >= 2 FROM school_settings)"
 """Until then, added fields keep their defaults, so that older apps can read the rows."""
 _IS_PRACTICE = f"{_PRACTICE} AND {_HAS_VERSION_2} AS is_practice"
 _COURSE = f"CASE WHEN {_HAS_VERSION_2} THEN e.course ELSE 0 END AS course"
+_SUBMISSION_TYPE = f"CASE WHEN {_HAS_VERSION_2} THEN r.submission_type ELSE 0 END AS submission_type"
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
 SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.scale, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
-    r.opens, r.due, r.closes, u.until AS extended, t.submission, {_IS_PRACTICE},
+    r.opens, r.due, r.closes, u.until AS extended, t.submission, {_IS_PRACTICE}, {_SUBMISSION_TYPE},
     v.submission AS held, coalesce(v.rejection, 0) AS is_held_rejected,
     {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, {EXEMPT_SQL} AS exempt, r.selected_only,
@@ -280,7 +311,7 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.sca
         SELECT 1 FROM school_overrides o JOIN school_person_keys y ON y.person = p.person AND y.key = p.key
         WHERE o.assignment = a.assignment AND o.timestamp BETWEEN e.timestamp AND y.timestamp
     ) ELSE 0 END AS is_selection_unreadable,
-    coalesce(u.resubmit = t.submission AND NOT u.exempt, 0) AS needs_resubmission,
+    coalesce(u.resubmit = t.submission AND NOT u.exempt AND {EXPECTS_WORK_SQL}, 0) AS needs_resubmission,
     a.timestamp AS published, CASE WHEN NOT e.active THEN e.timestamp ELSE k.archived_at END AS left_at,
     CASE WHEN e.timestamp > a.timestamp THEN (
         SELECT json_group_array(json_array(b.left_at, b.joined_at)) FROM school_absences b
@@ -332,6 +363,8 @@ def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
     timing = None
     if row["submitted"] is not None and not row["exempt"]:
         timing = deadlines.classify_timing(deadline, row["submitted"], row["queued_at"])
+        if not SubmissionType(row["submission_type"]).expects_work:
+            timing = deadlines.Timing.ON_TIME
     periods = json.loads(row["absences"]) if row["absences"] else []
     if row["left_at"] is not None:
         periods.append((row["left_at"], deadlines.NO_DUE_DATE))
@@ -399,12 +432,9 @@ _TAUGHT = f"""
 def list_outstanding_assignments(
     db: Database, student: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
-    """Return the assignments that a student has yet to submit or resubmit before they close, by due date."""
+    """Return a student's to-do list, by due date. See `SubmissionStatusRow.is_to_do`."""
     statuses = [
-        status
-        for status in list_student_statuses(db, student, accommodations)
-        if (status.is_outstanding or status.needs_resubmission)
-        and not (status.is_inactive or status.availability.has_closed(now))
+        status for status in list_student_statuses(db, student, accommodations) if status.is_to_do(now)
     ]
     return sorted(statuses, key=lambda status: status.due)
 
@@ -431,7 +461,7 @@ def list_missing_submissions(
     where = (
         f"""
         e.active AND NOT a.archived AND NOT k.archived AND NOT {EXEMPT_SQL}
-        AND t.submission IS NULL AND t.grade IS NULL AND NOT {_PRACTICE} AND r.due < ?
+        AND t.submission IS NULL AND t.grade IS NULL AND NOT {_PRACTICE} AND {EXPECTS_WORK_SQL} AND r.due < ?
         """
         + _TAUGHT
     )
@@ -445,9 +475,7 @@ def list_missing_submissions(
         statuses = [status for status in statuses if status.assignment != truncated_assignment] or statuses[
             :MAX_MISSING_ROWS
         ]
-    overdue = [
-        status for status in statuses if status.is_outstanding and deadlines.has_passed(status.due, now)
-    ]
+    overdue = [status for status in statuses if status.is_missing(now)]
     return sorted(overdue, key=lambda status: status.due)
 
 
@@ -498,7 +526,7 @@ def list_held_statuses(
 
 
 class ProgressRow(Row):
-    """One student's progress counts in a course, excluding archived items, exemptions and practice."""
+    """One student's progress counts in a course, without archived items and work they need not submit."""
 
     title: str
     student: int
@@ -526,6 +554,7 @@ class GradingSummaryRow(Row):
     released: int
     course: Annotated[int, Since(2)] = 0
     is_practice: Annotated[bool, Since(2)] = False
+    expects_work: Annotated[bool, Since(2)] = True
 
 
 _PROGRESS = f"""{ACCOMMODATIONS_CTE}
@@ -542,7 +571,7 @@ JOIN school_people p ON p.person = e.student
 LEFT JOIN school_assignments a ON a.course = e.course AND NOT a.archived AND NOT EXISTS (
     SELECT 1 FROM school_revisions r
     LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
-    WHERE r.revision = a.revision AND ({EXEMPT_SQL} OR {_PRACTICE}))
+    WHERE r.revision = a.revision AND ({EXEMPT_SQL} OR {_PRACTICE} OR NOT {EXPECTS_WORK_SQL}))
 LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
 WHERE e.active AND {{where}}
 GROUP BY e.course, e.student ORDER BY {{order}}
@@ -576,6 +605,7 @@ def list_course_progress(
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
 SELECT {_COURSE}, k.title AS course_title, a.assignment, r.title, r.due, {_IS_PRACTICE},
+    {EXPECTS_WORK_SQL} AS expects_work,
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     count(t.submission) AS submitted,
     sum(t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND NOT {EXEMPT_SQL}

@@ -6,6 +6,7 @@ from typing import Annotated, Any, NamedTuple
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
+    EXPECTS_WORK_SQL,
     AssignmentInfo,
     require_active_assignment,
     require_assignment_staff,
@@ -188,6 +189,7 @@ def _require_open_assignment(
     Work that `arrived` at the gateway is judged at that time instead. The caller checks the closing date.
     """
     assignment = require_listed_assignment(db, number, ctx.author)
+    require(assignment.expects_work, Outcome.NOTHING_TO_SUBMIT)
     availability = assignment.availability(verify_extension_permit(db, number, ctx.author, permit), arrived)
     now = arrived or ctx.timestamp
     require(not availability.is_upcoming(now), Outcome.ASSIGNMENT_NOT_OPEN)
@@ -262,6 +264,7 @@ def _check_submission(
     held = False
     if command.collected_from is not None:
         assignment = require_assignment_staff(db, command.assignment, ctx, student)
+        require(assignment.expects_work, Outcome.NOTHING_TO_SUBMIT)
     elif command.attempt is not None:  # An attempt that has started can be finished after the quiz closes.
         assignment = require_active_assignment(db, command.assignment)
         require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
@@ -611,7 +614,7 @@ SELECT s.*, {ITEM_COLUMNS}, ei.manifest, nullif(ei.assignment, s.assignment) AS 
     {FIRST_ACCEPTED_SQL} AS timestamp, {SUBMITTED_SQL} AS submitted,
     coalesce((SELECT min(q.committed) FROM school_claims q WHERE q.assignment = s.assignment
         AND q.student = s.student AND q.file_commitment = s.file_commitment), s.timestamp) AS committed,
-    a.course, c.title AS course_title, r.title, r.due,
+    a.course, c.title AS course_title, r.title, r.due, {EXPECTS_WORK_SQL} AS expects_work,
     u.until AS extended, t.submission IS s.submission AS is_current,
     (SELECT max(g.released) FROM school_grades g WHERE g.assignment = s.assignment
         AND g.student = s.student AND g.submission = s.submission) AS released_at
@@ -637,10 +640,11 @@ def _select_submissions(
 
 def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
     deadline = deadlines.effective_deadline(row["due"], row["extended"])
+    timing = deadlines.classify_timing(deadline, row["submitted"], row["queued_at"])
     return {
         "due": deadline.due,
         "committed": row["committed"] if row["committed"] > row["timestamp"] else None,
-        "timing": deadlines.classify_timing(deadline, row["submitted"], row["queued_at"]),
+        "timing": timing if row["expects_work"] else deadlines.Timing.ON_TIME,
     }
 
 

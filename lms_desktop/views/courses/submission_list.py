@@ -321,6 +321,7 @@ STATE_BADGES = {
     submission_list_api.SubmissionState.LATE: (N_("Late"), "warning"),
     submission_list_api.SubmissionState.EXEMPT: (N_("Exempt"), ""),
     submission_list_api.SubmissionState.NOT_ASSIGNED: (N_("Not assigned"), ""),
+    submission_list_api.SubmissionState.NOTHING_TO_SUBMIT: (N_("Nothing to submit"), ""),
 }
 
 
@@ -485,7 +486,9 @@ class SubmissionListPage(StudentListPage):
             missing=sum(status.is_outstanding for status in statuses),
             students=sum(status.is_assigned for status in statuses),
         )
-        if statuses and not any(status.is_outstanding for status in statuses):
+        if not content.expects_work:
+            summary = _("There is nothing to submit for this assignment.")
+        elif statuses and not any(status.is_outstanding for status in statuses):
             summary = _("No submissions are outstanding.")
         if submission_list.row.availability.has_closed(submission_list.now_ms):
             summary += " " + _("The assignment is closed.")

@@ -66,7 +66,8 @@ class AssignmentEditor(CourseworkEditor):
         self.autosave(*self._parts.values())
         self.details.points.textChanged.connect(self._follow_points)
         self.details.grading.currentIndexChanged.connect(self._follow_points)
-        self._settings.type_changed.connect(self._update_tabs)
+        self._settings.type_changed.connect(self._on_type_changed)
+        self._settings.type_chosen.connect(self._suggest_grading)
         if Tab.TESTS in self._parts:
             self._autosaves[self._parts[Tab.TESTS]].changed.connect(self._keep_edited_tests)
         self._follow_points()
@@ -79,6 +80,14 @@ class AssignmentEditor(CourseworkEditor):
         if not self._has_tests and self.is_edited(self._parts[Tab.TESTS]):
             self._has_tests = True
             self._update_tabs()
+
+    def _on_type_changed(self) -> None:
+        self.details.set_expects_work(self._settings.submission_type.expects_work)
+        self._update_tabs()
+
+    def _suggest_grading(self) -> None:
+        if not self._edited_parts():  # Ungraded work has no rubric.
+            self.details.suggest_grading(self._settings.submission_type.expects_work)
 
     def _update_tabs(self) -> None:
         applies = {

@@ -65,8 +65,7 @@ class DetailsForm(QWidget):
             "coursework.closes", _("Closes"), self._zone, old.closes, self._suggest_closing
         )
         self.closes.setToolTip(_("After that, only students with an extension can submit."))
-        warning = _("This due date is in the past. New submissions will be marked late.")
-        self.due_notice = DueDateNotice(self.due, warning, self.updateGeometry, self.closes)
+        self.due_notice = DueDateNotice(self.due, "", self.updateGeometry, self.closes)
         points = old.points or (0 if work.is_quiz else DEFAULT_POINTS)
         self.points = line_edit(
             "coursework.points", _("Points possible"), format_points(points) if points else "", 10
@@ -86,16 +85,39 @@ class DetailsForm(QWidget):
             stretch=1,
         )
         due = vbox(form_field(_("&Due date"), self.due, zone_hint(self._zone)), self.due.no_date, gap=2)
-        availability = wrap_layout(vbox(self.opens, self.closes, gap=4))
-        side = vbox(due, availability, self.due_notice, grading, *self._graded_fields, None, gap=12)
+        self._availability = wrap_layout(vbox(self.opens, self.closes, gap=4))
+        self._supports_availability = context.session.supports(replace(old, opens=1))
+        side = vbox(due, self._availability, self.due_notice, grading, *self._graded_fields, None, gap=12)
         columns = hbox(task, side, gap=24)
         columns.setStretch(0, 3)
         columns.setStretch(1, 1)
         self.setLayout(columns)
         self.files.setVisible(not work.is_quiz or old.files is not None)
         grading.setVisible(not work.is_quiz)
-        availability.setVisible(context.session.supports(replace(old, opens=1)))
+        self._is_grading_suggested = False
+        self.set_expects_work(old.expects_work)
         self._update_fields()
+
+    def set_expects_work(self, expects_work: bool) -> None:
+        """With nothing to submit, mention no lateness, and no opening or closing unless one is set."""
+        has_dates = self.opens.enabled.isChecked() or self.closes.enabled.isChecked()
+        self._availability.setVisible(self._supports_availability and (expects_work or has_dates))
+        self.due_notice.set_past_warning(
+            _("This due date is in the past. New submissions will be marked late.")
+            if expects_work
+            else _("This due date is in the past.")
+        )
+
+    def suggest_grading(self, expects_work: bool) -> None:
+        """Make a new item with nothing to submit ungraded, unless the user has chosen its points."""
+        is_default = self.grading.currentIndex() == GradingType.POINTS and not self.points.isModified()
+        if self._work.is_new and is_default and not expects_work:
+            self._is_grading_suggested = True
+            self.grading.setCurrentIndex(GradingType.UNGRADED)
+        elif expects_work and self._is_grading_suggested:
+            self._is_grading_suggested = False
+            if self.grading.currentIndex() == GradingType.UNGRADED:
+                self.grading.setCurrentIndex(GradingType.POINTS)
 
     def _suggest_closing(self) -> int:
         with suppress(InvalidInputError):  # a time that daylight saving skips
@@ -144,10 +166,14 @@ class SubmissionForm(QWidget):
     A program is stored as files. It is shown as one if the assignment has tests or requires a file of code.
     """
 
-    PROGRAM = SubmissionType.TEXT + 1
-    """The index of this choice. Those before it are the values of `SubmissionType`."""
+    PROGRAM = 2
+    """The index of this choice."""
+    _TYPES = (SubmissionType.FILES, SubmissionType.TEXT, SubmissionType.FILES, SubmissionType.NONE)
+    """The type that each choice is stored as."""
 
     type_changed = Signal()
+    type_chosen = Signal()
+    """The user changed it, as opposed to an autosave that was restored."""
 
     def __init__(self, host: FormHost, context: PageContext, work: Coursework, *, has_tests: bool) -> None:
         super().__init__()
@@ -155,22 +181,29 @@ class SubmissionForm(QWidget):
         old = work.content
         self._type = DropDown("coursework.submission_type", _("Students submit"))
         self._type.addItems([_("Files"), _("A typed answer"), _("A Python program")])
+        if context.session.supports(SubmissionType.NONE):
+            self._type.addItem(_("Nothing (reading or work on paper)"))
         self._files = FileRequirementFields(context, host.tasks, work.course, old)
         self.setLayout(vbox(hbox(form_field(_("Students submit"), self._type), None), self._files, gap=12))
         self._type.currentIndexChanged.connect(self._on_type_changed)
         self._type.activated.connect(self._suggest_files)
+        self._type.activated.connect(self.type_chosen)
         is_code = old.submission_type is SubmissionType.FILES and (
             has_tests or requires_code(old.required_files)
         )
-        self._type.setCurrentIndex(self.PROGRAM if is_code else old.submission_type)
+        self._type.setCurrentIndex(self.PROGRAM if is_code else self._TYPES.index(old.submission_type))
         self._show_examples()
 
     @property
     def asks_for_program(self) -> bool:
         return self._type.currentIndex() == self.PROGRAM
 
-    def _on_type_changed(self, index: int) -> None:
-        self._files.setVisible(index != SubmissionType.TEXT)
+    @property
+    def submission_type(self) -> SubmissionType:
+        return self._TYPES[self._type.currentIndex()]
+
+    def _on_type_changed(self) -> None:
+        self._files.setVisible(self.submission_type is SubmissionType.FILES)
         self._show_examples()
         self.type_changed.emit()
 
@@ -188,7 +221,7 @@ class SubmissionForm(QWidget):
 
     def apply(self, content: Assignment) -> Assignment:
         """Return `content` with this tab's fields. Raises `InvalidInputError`."""
-        kind = SubmissionType.FILES if self.asks_for_program else SubmissionType(self._type.currentIndex())
+        kind = self.submission_type
         files, only, max_bytes = (
             self._files.value()
             if kind is SubmissionType.FILES

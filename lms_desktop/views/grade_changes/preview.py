@@ -149,7 +149,7 @@ async def confirm_publication(
     If it is scheduled for `publish_at` (Unix ms), the preview shows its effect on today's totals.
     """
     now = await context.session.now_ms()
-    if has_passed(content.due, max(now, publish_at or 0)):
+    if content.expects_work and has_passed(content.due, max(now, publish_at or 0)):
         note = (
             _("This assignment will already be overdue when it is published.")
             if publish_at

@@ -51,6 +51,8 @@ def _grade_badge(student: GradingRow) -> Badge | None:
 def _submission_badge(student: GradingRow) -> Badge:
     if student.exempt:
         return _("Exempt") if student.is_assigned else _("Not assigned"), ""
+    if student.current_version is None and not student.expects_work:
+        return _("Not graded"), ""
     if student.current_version is None:
         return (_("Unsubmitted"), "warning") if student.has_submitted else (_("Not submitted"), "")
     if student.current_version.is_collected and not student.current_version.attempt:

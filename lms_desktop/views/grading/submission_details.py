@@ -11,6 +11,7 @@ from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.widgets.common import LayoutItem, ScrollPage
 
@@ -49,6 +50,8 @@ def describe_work(student: GradingRow, zone: str) -> str:
         return _("Work was rejected") if student.is_held_rejected else _("Work arrived after closing")
     if student.current_version is None and student.has_submitted:
         return _("The student unsubmitted this assignment.")
+    if version is None and not student.expects_work:
+        return outcome_message(Outcome.NOTHING_TO_SUBMIT)
     if version is None:
         return _("Not submitted. Extension granted.") if is_extended else _("Not submitted.")
     text = _describe_version(version, zone)

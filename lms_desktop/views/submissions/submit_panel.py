@@ -182,9 +182,7 @@ class SubmitPanel(Card):
         self.body.removeWidget(last)
         self.body.addWidget(last)
         last.raise_()  # `tab_order` follows the order of children
-        self._title.setText(
-            _("Your submission") if current or deadline.status.exempt else _("Not submitted yet")
-        )
+        self._title.setText(_idle_title(details))
         relabel(self.resubmit_button, _("Upload files instead") if in_workspace else _("&Resubmit"))
         restyle(self.resubmit_button, kind="link" if in_workspace else "")
         self.resubmit_button.setVisible(deadline.accepts_submissions)
@@ -430,3 +428,10 @@ def _pending_status_text(progress: api.SubmissionProgress) -> str:
         "Your work is saved on this computer and will sync automatically. You can leave this page, but "
         "keep the computer on until your work is received."
     )
+
+
+def _idle_title(details: AssignmentDetails) -> str:
+    status = details.deadline.status
+    if details.current_version or status.exempt:
+        return _("Your submission")
+    return _("Not submitted yet") if status.expects_work else _("Nothing to submit")

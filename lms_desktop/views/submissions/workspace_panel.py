@@ -210,7 +210,8 @@ class WorkspacePanel(QWidget):
             file.name.endswith(".py") for file in content.files.files
         )
         is_preferred = content.submission_type is SubmissionType.FILES and (is_started or has_code)
-        is_program = has_code or self._code.has_tests or requires_code(content.required_files)
+        has_program = has_code or self._code.has_tests or requires_code(content.required_files)
+        is_program = content.expects_work and has_program
         self._show_folder_controls(is_expanded=is_started or is_program)
         is_primary = self._is_leading and is_preferred
         restyle(self._open, kind="primary" if is_primary and not is_started else "")

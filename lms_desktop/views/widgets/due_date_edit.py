@@ -154,6 +154,11 @@ class DueDateNotice(Banner):
             closes.at.dateTimeChanged.connect(self.refresh)
         self.refresh()
 
+    def set_past_warning(self, text: str) -> None:
+        """Replace what it says about a due date in the past."""
+        self._past_warning = text
+        self.refresh()
+
     def set_submission_list(self, submission_list: SubmissionList) -> None:
         """Set the students for whom the effects are shown."""
         self._submission_list = submission_list

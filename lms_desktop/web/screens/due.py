@@ -166,7 +166,9 @@ def _badge(status: SubmissionStatusRow, now: int, zone: str) -> Element | None:
         return pill(_("Returned"), "warning")
     if status.availability.is_upcoming(now):
         return pill(format_availability(status.availability, now, zone))
-    return pill(_("Missing"), "danger") if has_passed(status.due, now) else None
+    if not status.expects_work:
+        return pill(_("Nothing to submit"))
+    return pill(_("Missing"), "danger") if status.is_missing(now) else None
 
 
 def _period(due: int, now: int, zone: str) -> str:

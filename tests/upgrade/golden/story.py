@@ -55,7 +55,7 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
-from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen
+from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
@@ -260,6 +260,8 @@ class Story:
         assert arrival is not None
         (self.documents / "arrival.lms").write_bytes(encode(arrival))
         await self._accept_held_work(now)
+        reading = replace(self._assignment("Reading"), due=now - DAY, submission_type=SubmissionType.NONE)
+        await course.add_assignment(self.staff, course=self.course, content=reading)
 
     async def _accept_held_work(self, now: int) -> None:
         content = replace(self._assignment("Closed"), opens=now - 2 * DAY, due=now - DAY, closes=now - DAY)

@@ -68,7 +68,7 @@ from lms_desktop.client.records import load_record, load_records
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.school import ZONE
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType, get_assignment
 from lms_desktop.school.deadlines import HOUR, from_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.machines.lifecycle import Void
@@ -81,7 +81,7 @@ from tests.support.polling import eventually
 from tests.support.templates import Templates
 
 MAX_COURSES = 3
-NOT_OPEN = "is closed|not open yet"
+NOT_OPEN = "is closed|not open yet|nothing to submit"
 KILL_SIGNAL = "SIGTERM" if sys.platform == "win32" else "SIGKILL"
 _END_OF_OCTOBER = datetime(datetime.now().year + 1, 10, 31)
 FIRST_DAY = _END_OF_OCTOBER - timedelta(days=_END_OF_OCTOBER.isoweekday() % 7 + oracle.CLOCK_CHANGE_DAY)
@@ -225,7 +225,7 @@ class SchoolYear(RuleBasedStateMachine):
     async def submit_after_closing(self, student: str, title: str) -> None:
         """The student's computer claims to have queued the work in time."""
         course, item = self._find(student, title)
-        if item.closes is None or not item.has_closed(student, self.today):
+        if item.closes is None or not (item.expects_work and item.has_closed(student, self.today)):
             return
         path = self.folder / "work.txt"
         path.write_text(f"Held on day {self.today}")
@@ -445,7 +445,7 @@ class SchoolYear(RuleBasedStateMachine):
     async def return_work(self, student: str, title: str) -> None:
         course, item = self._find(student, title)
         work = item.work[student]
-        if not (work.days and item.can_release(student)):
+        if not (work.days and item.expects_work and item.can_release(student)):
             return
         row, day = await self._row(course, title, student), max(self.today, item.due, work.extension) + 1
         assert row.latest_grade is not None
@@ -541,6 +541,14 @@ class SchoolYear(RuleBasedStateMachine):
         course, item = self._find(student, title)
         closes = None if grace is None else item.due + grace
         await self._edit_dates(course, title, item.due if opens else None, item.due, closes)
+
+    @rule(student=STUDENTS, title=titles("essay", "report"))
+    @blocking
+    async def toggle_nothing_to_submit(self, student: str, title: str) -> None:
+        course, item = self._find(student, title)
+        kind = SubmissionType.NONE if item.expects_work else SubmissionType.FILES
+        async with self._edit_assignment(course, title, rescale=True, submission_type=kind):
+            item.expects_work = not item.expects_work
 
     @rule(student=STUDENTS, points=st.sampled_from([800, 300, 600]))
     @blocking

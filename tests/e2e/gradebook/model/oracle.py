@@ -140,6 +140,7 @@ class Item:
     withdrawn: bool = False
     latest_counts: bool = False
     selected_only: bool = False
+    expects_work: bool = True
     factor: Fraction = Fraction(1)
     """What a point of its rubric or questions is worth."""
     work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))
@@ -148,7 +149,7 @@ class Item:
         return self.closes is not None and today > max(self.closes, self.work[student].extension)
 
     def is_open(self, student: str, today: int) -> bool:
-        return today >= (self.opens or 0) and not self.has_closed(student, today)
+        return self.expects_work and today >= (self.opens or 0) and not self.has_closed(student, today)
 
     def enter(self, student: str, points: int, day: Fraction | int | None) -> None:
         """Type a draft. Over a rubric's total, the difference is kept as an adjustment."""
@@ -300,7 +301,7 @@ class Course:
         """Return an item's points after the late deduction, or None if it has none."""
         work, scheme = item.work[student], self.scheme
         due, grade = max(item.due, work.extension), work.draft if drafts else work.released
-        was_due = due < len(self.attendance) and student in self.attendance[due]
+        was_due = item.expects_work and due < len(self.attendance) and student in self.attendance[due]
         if work.exempt:
             return None
         if not grade:

@@ -89,6 +89,21 @@ def test_only_work_that_arrives_in_time_or_is_accepted_counts(state: SchoolYear)
     state.check(everything=True)
 
 
+def test_nothing_to_submit_is_never_missing_or_late_and_keeps_earlier_work(state: SchoolYear) -> None:
+    state.start(Scheme(), days=4)
+    state.submit("mia", "essay")
+    state.grade("mia", "essay", 90, release=True)
+    for title in ("essay", "report"):
+        state.toggle_nothing_to_submit("mia", title)
+    state.submit("yusuf", "essay")
+    state.grade("yusuf", "report", 50, release=True)
+    state.check(everything=True)
+    state.accept_held_work("yusuf", "essay")
+    state.toggle_nothing_to_submit("mia", "essay")
+    state.grade("yusuf", "essay", 90, release=True)
+    state.check()
+
+
 def play_first_term(state: SchoolYear) -> None:
     state.start(Scheme(), answers="ba", percent=90)
     state.grade("yusuf", "oral", 33, release=True)
