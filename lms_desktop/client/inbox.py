@@ -81,6 +81,7 @@ class InboxKind(StrEnum):
     """The subject of an inbox item, which determines its label and the page it opens."""
 
     FEEDBACK = "feedback"
+    MESSAGE = "message"
     REPLY = "reply"
     CLASS_ANSWER = "class_answer"
     ANNOUNCEMENT = "announcement"
@@ -225,10 +226,14 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
             kind = InboxKind.CLASS_ANSWER
             number = reply.item
             title = _("Answer shared with the class: “{title}”").format(title=reply.title)
+        elif reply.starts_thread:
+            kind = InboxKind.MESSAGE
+            number = reply.question
+            title = _("{name} sent you a message").format(name=reply.name)
         else:
             kind = InboxKind.REPLY
             number = reply.question
-            title = _("{name} replied to your question").format(name=reply.name)
+            title = _("{name} replied").format(name=reply.name)
         key = (kind, reply.item)
         items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
     materials = [

@@ -237,7 +237,7 @@ def _question_entries(
     for row, question in zip(rows, decrypted, strict=True):
         if not isinstance(question, CannotDecryptError):
             title = " ".join(replace_tex(question.text).split())[:EXCERPT_CHARS]
-            text = f"{question.text} {row.name} {row.assignment_title}"
+            text = f"{question.text} {row.name} {row.sender_name} {row.assignment_title}"
             location = (SearchKind.QUESTION, row.question, row.course, row.course_title)
             entries.append(SearchEntry(*location, title, text, is_staff))
     return entries

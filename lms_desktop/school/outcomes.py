@@ -139,6 +139,7 @@ class Outcome(IntEnum):
     TOO_MANY_THREADS = 143
     TOO_MANY_POSTS = 144
     UNKNOWN_REPLY = 145
+    PRIVATE_THREAD = 200
 
     # Devices.
     DEVICE_NOT_ALLOWED = 480
@@ -284,6 +285,9 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.TOO_MANY_POSTS: N_("You have reached the post limit for this discussion. Start a new one."),
     Outcome.UNKNOWN_REPLY: N_("Reply not found."),
+    Outcome.PRIVATE_THREAD: N_(
+        "A thread that staff started cannot be shared with the class. Post an announcement instead."
+    ),
     Outcome.ON_STAFF: N_("This person is still teaching a course. Remove them from its staff first."),
     Outcome.STILL_ENROLLED: N_("This person is still enrolled in a course. Unenrol them first."),
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),

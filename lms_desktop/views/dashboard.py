@@ -368,7 +368,7 @@ class StudentDashboard(DashboardPage):
         feedback = unread or overview.feedback[:MAX_READ_FEEDBACK]
         feedback_heading = _("New feedback") if unread else _("Feedback")
         side = [
-            *_list_card("replies", _("New replies"), replies, self._build_reply_row, len(replies)),
+            *_list_card("replies", _("New messages"), replies, self._build_reply_row, len(replies)),
             *_list_card("grades", feedback_heading, feedback, self._build_feedback_row),
         ]
         if overview.due:  # Below the assignments, they would be out of view.
@@ -488,14 +488,15 @@ class StudentDashboard(DashboardPage):
 
     def _build_reply_row(self, item: ReplyRow) -> RowButton:
         subject = item.assignment_title or item.course_title
-        title = item.title if item.to_class else _("{name} replied").format(name=item.name)
+        template = _("{name} sent you a message") if item.starts_thread else _("{name} replied")
+        title = item.title if item.to_class else template.format(name=item.name)
         kind = _("shared with the class") if item.to_class else item.assignment_title
         return list_row(
             f"dashboard.reply.{item.item}",
             title,
             _subtitle(item.course_title, kind, format_time_ago(item.timestamp, self.zone, now_ms())),
             leading=self.course_icon("question", item.course),
-            accessible_name=_("New reply: {title}, {about}").format(title=title, about=subject),
+            accessible_name=_("New message: {title}, {about}").format(title=title, about=subject),
             wrap=True,
             on_click=lambda: self.navigate_to(
                 "questions", 0, _("Messages"), item.item if item.to_class else item.question

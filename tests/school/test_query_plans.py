@@ -27,6 +27,7 @@ INTERMEDIATE_RESULTS = ("u", "f", "taught", "json_each", "(subquery", "CONSTANT"
 QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (threads.list_threads, (1, 1)),
     (threads.list_student_threads, (1,)),
+    (threads.list_threads_of_student, (1, 1, 1)),
     (threads.get_thread, (1,)),
     (threads.list_posts, (1,)),
     (threads.list_class_answers, (1, 1)),

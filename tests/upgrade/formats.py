@@ -48,7 +48,7 @@ _TUNABLE = re.compile(
     r"PROTOCOLS|BATCH_\w+|\w*(VERSION|_S|_ROWS|_PER_QUERY|_PASSPHRASE_WORDS|_COLUMNS|_FIELDS|_ORIGIN)"
 )
 """Constants of those modules that may change: negotiated versions, timeouts, page sizes and column lists."""
-IN_MEMORY_ROWS = ("client.GradingRow", "client.StudentGradeEntry")
+IN_MEMORY_ROWS = ("client.GradingRow", "client.StudentGradeEntry", "client.ThreadSummary")
 """They extend a query's row inside the app and are never encoded. A field added to that row moves theirs."""
 
 

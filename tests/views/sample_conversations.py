@@ -220,6 +220,8 @@ def card(number: int = 21, **changes: object) -> ThreadSummary:
         "state": ThreadState.UNANSWERED,
         "posts": 1,
         "unread": 0,
+        "recipient": 0,
+        "sender_name": "",
         "age": "2 days",
         "error": "",
     }

@@ -13,7 +13,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
-from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost
+from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission
@@ -21,7 +21,7 @@ from lms_desktop.school.tutor.tutor import TutorExchange
 
 SUBMISSION_KINDS = (Submission.KIND, ReceiptClaim.KIND)
 FEEDBACK_KINDS = (GradeDraft.KIND, GradeCorrect.KIND, GradeFile.KIND)
-DISCUSSION_KINDS = (ThreadCreate.KIND, ThreadPost.KIND)
+DISCUSSION_KINDS = (ThreadCreate.KIND, StaffThreadCreate.KIND, ThreadPost.KIND)
 TUTOR_KINDS = (TutorExchange.KIND,)
 
 

@@ -16,7 +16,7 @@ from lms_desktop.school.audit.rejections import (
     UnsentWorkReport,
 )
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
-from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost
+from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.records import OwnRecordSave
 from lms_desktop.school.rules import COMMAND_SPECS
@@ -58,6 +58,7 @@ _HEADINGS: Final = {
     Submission.KIND: N_("Your submission was rejected: “{title}”"),
     UnsentWorkReport.KIND: N_("Your submission was rejected: “{title}”"),
     ThreadCreate.KIND: N_("Your question was rejected: “{title}”"),
+    StaffThreadCreate.KIND: N_("Your message to a student was rejected: “{title}”"),
     ThreadPost.KIND: N_("Your reply in a discussion was rejected"),
     OwnRecordSave.KIND: N_("Your saved work or request was rejected: “{title}”"),
     GradeDraft.KIND: N_("Your grading was rejected: “{title}”"),

@@ -8,6 +8,7 @@ import asyncio
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 
 from msgspec.structs import asdict
 
@@ -29,6 +30,7 @@ from lms_desktop.client.tutor.conversations import to_transcript_entries, to_tra
 from lms_desktop.client.tutor.exchanges import Exchange
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import deadlines, limits
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.messages import threads as school_threads
 from lms_desktop.school.messages.threads import (
@@ -48,6 +50,7 @@ from lms_desktop.school.messages.threads import (
     list_posts,
     list_student_threads,
     list_threads,
+    list_threads_of_student,
     list_unanswered_counts,
 )
 from lms_desktop.school.tutor.tutor import DocumentRow
@@ -70,7 +73,7 @@ _STOP_WORDS = frozenset(
 )
 
 
-class ThreadSummary(ThreadRow):
+class ThreadSummary(ThreadRow, kw_only=True):
     """A discussion thread as shown in a list.
 
     Attributes:
@@ -89,9 +92,10 @@ class Post:
     """One message in a thread.
 
     Attributes:
-        post: The ID of the reply or class answer. None for the opening question.
+        post: The ID to pass to `mark_read`. None for a student's opening question.
         is_class_answer: The post was published to everyone in the course.
         error: Why the post cannot be decrypted, if it cannot.
+        read_ms: When the student read a private message from staff.
     """
 
     post: int | None
@@ -104,6 +108,7 @@ class Post:
     is_class_answer: bool = False
     unread: bool = False
     error: str = ""
+    read_ms: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,7 +117,7 @@ class MessageThread:
 
     Attributes:
         conversation: The tutor conversation that the student linked to the question.
-        is_staff: The user teaches the whole course and so may publish a class answer.
+        is_staff: The user teaches the whole course, so may publish a class answer to a student's question.
         quiz_item: The index of the quiz question that the student reported, if any.
     """
 
@@ -127,6 +132,11 @@ class PublishedAnswer(ClassAnswerRow):
     """An answer published to the whole class, with its citations resolved."""
 
     sources: tuple[Source, ...]
+
+
+async def list_own_courses(session: Session) -> list[CourseRow]:
+    """Return the courses to whose staff the signed-in student may write."""
+    return [row for row in await list_courses(session) if row.is_student and not row.archived]
 
 
 async def list_own_threads(session: Session, *, course: int | None = None) -> tuple[ThreadSummary, ...]:
@@ -144,6 +154,17 @@ async def list_course_threads(session: Session, *, course: int | None = None) ->
     return await _load_summaries(session, await _query_threads(session, taught))
 
 
+async def list_threads_with(session: Session, *, student: int) -> tuple[ThreadSummary, ...]:
+    """Return a student's threads that the signed-in staff member may read, most recently active first."""
+    taught = [row.course for row in await list_courses(session) if row.teaches]
+    per_course = [
+        await session.query(list_threads_of_student, course, student, session.person.number)
+        for course in taught
+    ]
+    rows = sorted(chain.from_iterable(per_course), key=lambda row: -row.last_timestamp)
+    return await _load_summaries(session, rows)
+
+
 async def list_unanswered_threads(session: Session, *, limit: int) -> tuple[ThreadSummary, ...]:
     """Return the longest-waiting unanswered threads in the courses that the user teaches."""
     waiting = await session.query(list_unanswered_counts, session.person.number)
@@ -155,14 +176,14 @@ async def load_thread(session: Session, *, question: int) -> MessageThread:
     """Load and decrypt a thread with its replies, class answers and linked tutor conversation.
 
     Raises:
-        InvalidInputError: It has not synced yet, or the user is neither its author nor course staff.
+        InvalidInputError: It has not synced yet, or the user is neither its student nor course staff.
     """
     row = await _get_thread_row(session, question)
     documents_by_id = await _load_documents(session, row.course)
     (summary,) = await _load_summaries(session, [row])
     rows: list[ThreadRow | PostRow] = [row, *await session.query(list_posts, question)]
-    decrypted = await _decrypt(session, row.author, [row], QuestionContent)
-    decrypted += await _decrypt(session, row.author, rows[1:], PostContent)
+    decrypted = await _decrypt(session, row.student, [row], QuestionContent)
+    decrypted += await _decrypt(session, row.student, rows[1:], PostContent)
     posts = [
         _to_post(post_row, content, documents_by_id)
         for post_row, content in zip(rows, decrypted, strict=True)
@@ -218,7 +239,7 @@ async def ask_instructor(
         InvalidInputError: The text is empty or too long, or there are too many citations.
         CommandRejectedError: The cluster rejected the command.
     """
-    _validate_post(text, pages)
+    validate_post(text, pages)
     content = QuestionContent(text.strip(), tuple(map(to_citation, pages)), quiz_item)
     content = at_version(content, session.rules_version)
     staff = await session.decryptor.staff_recipient(course, session.person.number)
@@ -241,12 +262,12 @@ async def post_reply(
 ) -> WriteResult:
     """Add a private reply to a thread, as its student or as staff. Fails as `ask_instructor` does."""
     row = await _get_thread_row(session, question)
-    _validate_post(text, pages)
+    validate_post(text, pages)
     content = PostContent(text.strip(), tuple(map(to_citation, pages)))
-    staff = await session.decryptor.staff_recipient(row.course, row.author)
-    own = row.author == session.person.number
+    staff = await session.decryptor.staff_recipient(row.course, row.student)
+    own = row.student == session.person.number
     student: Recipient = (
-        session.decryptor.own_recipient() if own else await session.decryptor.student_recipient(row.author)
+        session.decryptor.own_recipient() if own else await session.decryptor.student_recipient(row.student)
     )
     return await session.send(
         lambda command_id: ThreadPost(
@@ -275,7 +296,7 @@ async def publish_class_answer(
         question: The thread that this answers, if any. Its author is not shown to the class.
         title: The question as the class sees it.
     """
-    _validate_post(text, pages)
+    validate_post(text, pages)
     command = ClassAnswer(
         course, assignment, question, title.strip(), text.strip(), tuple(map(to_citation, pages))
     )
@@ -317,8 +338,9 @@ async def _build_transcript(session: Session, question: int) -> printouts.Transc
     if thread.conversation:
         entries.append(printouts.TranscriptEntry(_("Earlier conversation with the tutor"), ""))
         entries += to_transcript_entries(thread.conversation, session.zone)
-    lines = ((_("School"), session.school), (_("Course"), subject), (_("Asked by"), summary.name))
-    return printouts.Transcript(_("Question to the instructor"), lines, tuple(entries))
+    lines = ((_("School"), session.school), (_("Course"), subject), (_("Student"), summary.name))
+    title = _("Message from the instructor") if summary.is_from_staff else _("Question to the instructor")
+    return printouts.Transcript(title, lines, tuple(entries))
 
 
 async def _query_threads(session: Session, taught: Sequence[int]) -> list[ThreadRow]:
@@ -336,7 +358,7 @@ async def _get_thread_row(session: Session, question: int) -> ThreadRow:
             hint=_("Try again after this computer has synced."),
         )
     row = rows[0]
-    if row.author != session.person.number and not (await get_course(session, row.course)).teaches:
+    if row.student != session.person.number and not (await get_course(session, row.course)).teaches:
         raise InvalidInputError(_("Only its author and course staff can view this question."))
     return row
 
@@ -354,10 +376,10 @@ async def _load_linked_exchanges(session: Session, row: ThreadRow) -> tuple[Exch
 async def _load_summaries(session: Session, rows: Sequence[ThreadRow]) -> tuple[ThreadSummary, ...]:
     now = await session.now_ms()
     decrypted: dict[int, QuestionContent | CannotDecryptError] = {}
-    for author in {row.author for row in rows}:
-        author_rows = [row for row in rows if row.author == author]
-        contents = await _decrypt(session, author, author_rows, QuestionContent)
-        decrypted.update(zip((row.question for row in author_rows), contents, strict=True))
+    for student in {row.student for row in rows}:
+        student_rows = [row for row in rows if row.student == student]
+        contents = await _decrypt(session, student, student_rows, QuestionContent)
+        decrypted.update(zip((row.question for row in student_rows), contents, strict=True))
     return tuple(_to_summary(row, decrypted[row.question], now, session.zone) for row in rows)
 
 
@@ -393,19 +415,26 @@ def _to_post(
     documents_by_id: Mapping[int, DocumentRow],
 ) -> Post:
     content = QuestionContent("", ()) if isinstance(decrypted, CannotDecryptError) else decrypted
-    reply = row if isinstance(row, PostRow) else None
-    staff = reply is not None and reply.staff
+    item: int | None
+    if isinstance(row, PostRow):
+        item = row.post
+        name = row.name
+        is_staff = row.staff
+    else:
+        item = row.question if row.is_from_staff else None
+        name = row.sender_name or row.name
+        is_staff = row.is_from_staff
     return Post(
-        None if reply is None else reply.post,
+        item,
         row.author,
-        row.name,
-        staff,
+        name,
+        is_staff,
         row.timestamp,
         content.text,
         _resolve_citations(documents_by_id, content.pages),
-        False,
-        staff and reply is not None and reply.seen is None,
-        str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
+        unread=is_staff and row.seen is None,
+        error=str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
+        read_ms=row.seen,
     )
 
 
@@ -438,7 +467,8 @@ async def _load_documents(session: Session, course: int) -> dict[int, DocumentRo
     return {document.document: document for document in await list_documents(session, course=course)}
 
 
-def _validate_post(text: str, pages: Sequence[Source]) -> None:
+def validate_post(text: str, pages: Sequence[Source] = ()) -> None:
+    """Raise `InvalidInputError` if the text is empty or too long, or there are too many citations."""
     if not text.strip():
         raise InvalidInputError(_("The message is empty."), location="text", hint=_("Enter a message."))
     if len(text) > limits.MAX_POST_LENGTH:

@@ -28,7 +28,7 @@ from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
-from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost
+from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
 from lms_desktop.school.rules import COMMAND_SPECS
@@ -45,6 +45,7 @@ PLAINTEXT_TYPES: Final[Mapping[type[Command], type[ItemPlaintext]]] = {
     GradeCorrect: GradeContent,
     Override: OverrideContent,
     ThreadCreate: QuestionContent,
+    StaffThreadCreate: QuestionContent,
     ThreadPost: PostContent,
     DraftSave: DraftContent,
 }

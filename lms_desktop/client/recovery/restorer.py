@@ -48,7 +48,7 @@ from lms_desktop.school.grading.grades import (
     list_assignment_grades,
 )
 from lms_desktop.school.machines.lifecycle import Void
-from lms_desktop.school.messages.threads import ThreadCreate, ThreadPost, get_thread
+from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session
@@ -57,7 +57,7 @@ from lms_desktop.school.submissions.submissions import SubmissionAccept, list_as
 from lms_desktop.trust.item_encryption import wrap_item_key
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0
-_StudentItem = GradeDraft | GradeCorrect | ThreadCreate | ThreadPost
+_StudentItem = GradeDraft | GradeCorrect | ThreadCreate | StaffThreadCreate | ThreadPost
 
 COMMIT_TIMEOUT_S: Final = 60.0
 _POLL_INTERVAL_S: Final = 0.2
@@ -244,7 +244,7 @@ class _Restorer:
                 )
             case DraftSave():
                 return await self._rebuild_draft(change, command, plaintext, command_id)
-            case GradeDraft() | GradeCorrect() | ThreadCreate() | ThreadPost():
+            case GradeDraft() | GradeCorrect() | ThreadCreate() | StaffThreadCreate() | ThreadPost():
                 return await self._reencrypt(command, plaintext, command_id)
             case _:
                 return command
@@ -266,11 +266,13 @@ class _Restorer:
         match command:
             case ThreadCreate():
                 return command.course, command.assignment or 0, author
+            case StaffThreadCreate():
+                return command.course, command.assignment or 0, command.student
             case ThreadPost():
                 threads = await self._session.query(get_thread, command.question)
                 if not threads:
                     raise NotRestorableError(outcome_message(Outcome.UNKNOWN_THREAD))
-                return threads[0].course, threads[0].assignment, threads[0].author
+                return threads[0].course, threads[0].assignment, threads[0].student
             case _:
                 row = await get_assignment(self._session, command.assignment)
                 return row.course, command.assignment, command.student

@@ -208,7 +208,7 @@ _WORK_ACTIVITY = """
     UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
     UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
-    UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id"""
+    UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id AND author = student"""
 _QUIZ_ACTIVITY = f"{_WORK_ACTIVITY} UNION ALL SELECT 1 FROM school_attempts WHERE assignment = :id"
 _ACTIVITY_QUERIES = {
     "assignment": f"""{_WORK_ACTIVITY}

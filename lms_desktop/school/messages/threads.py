@@ -1,7 +1,8 @@
 """Discussions: private threads between a student and the staff, and answers for the whole class.
 
-A thread is identified by the ID of its opening ``question``. The ``waiting`` column holds the time since
-which it has awaited a reply, or NULL once it is answered.
+A thread belongs to one ``student``, and is identified by the ID of its opening ``question``, whose ``author``
+is that student or one of their staff. The ``waiting`` column holds the time since which the student has
+awaited a reply, or NULL if they do not. ``seen`` is when they read an opening message from staff.
 """
 
 from collections.abc import Sequence
@@ -63,7 +64,7 @@ from lms_desktop.school.schema import (
 )
 from lms_desktop.school.tutor.tutor import ConversationId, require_own_conversation
 from lms_desktop.trust.tutor_messages import FileIndex, MediaOffset
-from lms_desktop.wire import Record, decode
+from lms_desktop.wire import Record, Since, decode
 
 
 class Citation(Record):
@@ -89,6 +90,22 @@ class ThreadCreate(Command):
     course: Number
     assignment: Number | None
     conversation: ConversationId | None
+    content: EncryptedItem
+
+
+class StaffThreadCreate(Command):
+    """Start a private thread with one enrolled student (course staff, their teaching assistants).
+
+    Attributes:
+        assignment: What the message is about, if anything.
+        content: The text, encrypted for the student and the staff.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number
+    assignment: Number | None
+    student: Number
     content: EncryptedItem
 
 
@@ -135,7 +152,7 @@ class ClassAnswerWithdraw(Command):
 
 
 class ReplySeen(Command):
-    """Mark a class answer, or a reply and all earlier replies in its thread, as read."""
+    """Mark a class answer, or a message from staff and all earlier ones in its thread, as read."""
 
     TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
@@ -147,15 +164,17 @@ CREATE TABLE IF NOT EXISTS school_threads (
     question INTEGER PRIMARY KEY,
     course INTEGER NOT NULL,
     assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
     conversation BLOB,
     {ORIGIN_COLUMNS},
     waiting INTEGER,
-    resolved INTEGER NOT NULL
+    resolved INTEGER NOT NULL,
+    seen INTEGER
 );
 CREATE INDEX IF NOT EXISTS school_threads_course ON school_threads (
-    course, waiting, resolved, position, author);
-CREATE INDEX IF NOT EXISTS school_threads_author ON school_threads (
-    author, course, position);
+    course, waiting, resolved, position, student);
+CREATE INDEX IF NOT EXISTS school_threads_student ON school_threads (
+    student, course, position);
 CREATE INDEX IF NOT EXISTS school_threads_conversation ON school_threads (conversation);
 CREATE TABLE IF NOT EXISTS school_posts (
     post INTEGER PRIMARY KEY,
@@ -194,8 +213,9 @@ class _ThreadInfo:
 
     number: int
     course: int
-    asker: int
+    student: int
     assignment: int
+    author: int
 
 
 def _require_thread(db: Database, number: int) -> _ThreadInfo:
@@ -203,17 +223,17 @@ def _require_thread(db: Database, number: int) -> _ThreadInfo:
     row = require_row(
         db,
         Outcome.UNKNOWN_THREAD,
-        "SELECT course, author, assignment FROM school_threads WHERE question = ?",
+        "SELECT course, student, assignment, author FROM school_threads WHERE question = ?",
         (number,),
     )
     require_active_course(db, row[0])
     return _ThreadInfo(number, *row)
 
 
-def _validate_recipients(db: Database, course: int, asker: int, content: EncryptedItem) -> None:
+def _validate_recipients(db: Database, course: int, student: int, content: EncryptedItem) -> None:
     """Require content that is encrypted for both the staff and the thread's student."""
     require(content.student is not None, Outcome.WRONG_KEY)
-    validate_encrypted_item(db, course, asker, content)
+    validate_encrypted_item(db, course, student, content)
 
 
 @rule(
@@ -229,15 +249,45 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
     _validate_recipients(db, command.course, ctx.author, command.content)
     if command.conversation is not None:
         require_own_conversation(db, command.conversation, command.course, ctx.author)
-    require(
-        select_int(
-            db,
-            "SELECT count(*) FROM school_threads WHERE author = ? AND course = ?",
-            (ctx.author, command.course),
-        )
-        < limits.MAX_THREADS,
-        Outcome.TOO_MANY_THREADS,
+    question = _add_thread(db, command, ctx, ctx.author, command.conversation)
+    return RuleResult((question, command.course), Changes.MESSAGES, course=command.course)
+
+
+@rule(
+    StaffThreadCreate,
+    206,
+    N_("{who} tried to send a message to a student."),
+    N_("{who} sent a message to {person} in “{course}”."),
+    erase=erase_items,
+    since=2,
+)
+def _apply_staff_thread_create(db: Database, command: StaffThreadCreate, ctx: CommandContext) -> RuleResult:
+    require_course_assignment(db, command.course, command.assignment)
+    require_staff_for_student(db, command.course, command.student, ctx)
+    require(is_enrolled(db, command.course, command.student), Outcome.NOT_ENROLLED)
+    _validate_recipients(db, command.course, command.student, command.content)
+    question = _add_thread(db, command, ctx, command.student, None)
+    return RuleResult(
+        (question, command.course, command.student),
+        Changes.MESSAGES,
+        course=command.course,
+        person=command.student,
+        student=command.student,
     )
+
+
+def _add_thread(
+    db: Database,
+    command: ThreadCreate | StaffThreadCreate,
+    ctx: CommandContext,
+    student: int,
+    conversation: bytes | None,
+) -> int:
+    """Store a thread and return its ID. The student and their staff may each start `MAX_THREADS`."""
+    is_from_student = ctx.author == student
+    sql = "SELECT count(*) FROM school_threads WHERE student = ? AND course = ? AND (author = student) = ?"
+    count = select_int(db, sql, (student, command.course, is_from_student))
+    require(count < limits.MAX_THREADS, Outcome.TOO_MANY_THREADS)
     question = require_new_item(db, ctx)
     store_item(
         db,
@@ -247,7 +297,7 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
         command.content,
         course=command.course,
         assignment=command.assignment or 0,
-        student=ctx.author,
+        student=student,
     )
     insert(
         db,
@@ -255,12 +305,13 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
         question=question,
         course=command.course,
         assignment=command.assignment or 0,
-        conversation=command.conversation,
+        student=student,
+        conversation=conversation,
         **ctx.origin,
-        waiting=ctx.timestamp,
+        waiting=ctx.timestamp if is_from_student else None,
         resolved=0,
     )
-    return RuleResult((question, command.course), Changes.MESSAGES, course=command.course)
+    return question
 
 
 @rule(
@@ -274,9 +325,9 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
 def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -> RuleResult:
     """Add a post. A staff reply answers the thread. A student's post reopens it, keeping any wait time."""
     question = _require_thread(db, command.question)
-    staff = ctx.author != question.asker
+    staff = ctx.author != question.student
     if staff:
-        require_staff_for_student(db, question.course, question.asker, ctx)
+        require_staff_for_student(db, question.course, question.student, ctx)
     else:
         require(is_enrolled(db, question.course, ctx.author), Outcome.NOT_ENROLLED)
         require(
@@ -286,7 +337,7 @@ def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -
             < limits.MAX_POSTS,
             Outcome.TOO_MANY_POSTS,
         )
-    _validate_recipients(db, question.course, question.asker, command.content)
+    _validate_recipients(db, question.course, question.student, command.content)
     post = require_new_item(db, ctx)
     store_item(
         db,
@@ -296,7 +347,7 @@ def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -
         command.content,
         course=question.course,
         assignment=question.assignment,
-        student=question.asker,
+        student=question.student,
     )
     insert(
         db,
@@ -336,7 +387,7 @@ def _mark_answered(db: Database, question: int) -> None:
 def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandContext) -> RuleResult:
     """Set the flag only, so that reopening restores the thread's previous state."""
     question = _require_thread(db, command.question)
-    require_staff_for_student(db, question.course, question.asker, ctx)
+    require_staff_for_student(db, question.course, question.student, ctx)
     db.execute(
         "UPDATE school_threads SET resolved = ? WHERE question = ?", (command.resolved, question.number)
     )
@@ -378,12 +429,13 @@ def _erase_answers(db: Database, positions: Sequence[int]) -> None:
     erase=_erase_answers,
 )
 def _apply_class_answer(db: Database, command: ClassAnswer, ctx: CommandContext) -> RuleResult:
-    """Publish the answer and mark its thread, if any, as answered."""
+    """Publish the answer and mark its thread, if any, as answered. Only a student's question has one."""
     require_course_assignment(db, command.course, command.assignment)
     require_staff(db, command.course, ctx)
     if command.question is not None:
         question = _require_thread(db, command.question)
         require(question.course == command.course, Outcome.UNKNOWN_THREAD)
+        require(question.author == question.student, Outcome.PRIVATE_THREAD)
     for citation in command.pages:
         _check_citation(db, command.course, citation)
     answer = require_unused_id(db, "school_class_answers", "answer", ctx)
@@ -446,27 +498,33 @@ def _apply_class_answer_withdraw(
 def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> RuleResult:
     """Record only the first time it was read."""
     post = db.execute(
-        "SELECT q.author, q.course, o.question, o.position FROM school_posts o "
-        "JOIN school_threads q ON q.question = o.question WHERE o.post = ?",
-        (command.item,),
+        "SELECT q.student, q.course, o.question, o.position FROM school_posts o "
+        "JOIN school_threads q ON q.question = o.question WHERE o.post = :item "
+        "UNION ALL SELECT student, course, question, position FROM school_threads "
+        "WHERE question = :item AND author <> student",
+        {"item": command.item},
     ).fetchone()
     if post is not None:
-        asker, course, question, position = post
-        require(asker == ctx.author, Outcome.NOT_OWNER)
+        student, course, question, position = post
+        require(student == ctx.author, Outcome.NOT_OWNER)
         db.execute(
             "UPDATE school_posts SET seen = ? "
             "WHERE question = ? AND position <= ? AND staff AND seen IS NULL",
             (ctx.timestamp, question, position),
         )
+        db.execute(
+            "UPDATE school_threads SET seen = ? WHERE question = ? AND author <> student AND seen IS NULL",
+            (ctx.timestamp, question),
+        )
         return RuleResult((command.item,), Changes.MESSAGES, course=course, audited=False, student=ctx.author)
-    course, asker = require_row(
+    course, student = require_row(
         db,
         Outcome.UNKNOWN_REPLY,
-        "SELECT w.course, q.author FROM school_class_answers w "
+        "SELECT w.course, q.student FROM school_class_answers w "
         "LEFT JOIN school_threads q ON q.question = w.question WHERE w.answer = ?",
         (command.item,),
     )
-    require(asker == ctx.author or is_enrolled(db, course, ctx.author), Outcome.NOT_ENROLLED)
+    require(student == ctx.author or is_enrolled(db, course, ctx.author), Outcome.NOT_ENROLLED)
     db.execute(
         "INSERT OR IGNORE INTO school_class_answers_seen VALUES (?, ?, ?)",
         (command.item, ctx.author, ctx.timestamp),
@@ -484,15 +542,18 @@ class ThreadState(IntEnum):
 
 
 class ThreadRow(EncryptedRow):
-    """A discussion thread with its encrypted opening question.
+    """A discussion thread with its encrypted opening message.
 
     Attributes:
         question: The thread's ID.
-        name: The author's name.
+        name: The student's name.
         waiting: The time since which it has been unanswered, or None.
         posts: The number of posts after the question.
         last_timestamp: The time of the last post, or of the question if there is none.
-        unread: The number of replies and class answers that the author has not read.
+        unread: The number of messages from staff and class answers that the student has not read.
+        recipient: The student, if staff started the thread. Otherwise 0.
+        sender_name: The name of the staff member who started it, or empty.
+        seen: When the student read that staff member's opening message.
     """
 
     question: int
@@ -505,6 +566,19 @@ class ThreadRow(EncryptedRow):
     posts: int
     last_timestamp: int
     unread: int
+    recipient: Annotated[int, Since(2)] = 0
+    sender_name: Annotated[str, Since(2)] = ""
+    seen: Annotated[int | None, Since(2)] = None
+
+    @property
+    def student(self) -> int:
+        """The only student who can read the thread."""
+        return self.recipient or self.author
+
+    @property
+    def is_from_staff(self) -> bool:
+        """Whether staff started the thread."""
+        return bool(self.recipient)
 
 
 class PostRow(EncryptedRow):
@@ -556,7 +630,7 @@ class UnansweredRow(Row):
 
 
 class ReplyRow(Row):
-    """A reply or class answer that a student has not read.
+    """A message from staff or a class answer that a student has not read.
 
     Attributes:
         item: The ID to pass to `ReplySeen`.
@@ -574,9 +648,18 @@ class ReplyRow(Row):
     name: str
     timestamp: int
 
+    @property
+    def starts_thread(self) -> bool:
+        """Whether it is the opening message of a thread that staff started."""
+        return self.item == self.question
 
+
+_UNREAD_OPENING = "(q.author <> q.student AND q.seen IS NULL)"
 _THREADS = f"""
 SELECT q.*, {ITEM_COLUMNS}, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,
+    iif(q.author = q.student, 0, q.student) AS recipient,
+    iif(q.author = q.student, '', (SELECT s.name FROM school_people s WHERE s.person = q.author))
+        AS sender_name,
     CASE WHEN q.resolved THEN 2 ELSE q.waiting IS NULL END AS state,
     CASE WHEN NOT q.resolved THEN q.waiting END AS waiting,
     (SELECT count(*) FROM school_posts o WHERE o.question = q.question) AS posts,
@@ -585,13 +668,17 @@ SELECT q.*, {ITEM_COLUMNS}, c.title AS course_title, coalesce(r.title, '') AS as
     (SELECT count(*) FROM school_posts o WHERE o.question = q.question AND o.staff AND o.seen IS NULL)
         + (SELECT count(*) FROM school_class_answers w WHERE w.question = q.question AND NOT EXISTS (
             SELECT 1 FROM school_class_answers_seen d
-            WHERE d.answer = w.answer AND d.student = q.author)) AS unread
+            WHERE d.answer = w.answer AND d.student = q.student))
+        + {_UNREAD_OPENING} AS unread
 FROM school_threads q {join_item("q.question")}
-JOIN school_people p ON p.person = q.author
+JOIN school_people p ON p.person = q.student
 JOIN school_courses k ON k.course = q.course
 JOIN school_revisions c ON c.revision = k.revision
 LEFT JOIN school_assignments a ON a.assignment = q.assignment
 LEFT JOIN school_revisions r ON r.revision = a.revision
+"""
+_RECENT_FIRST = """
+ORDER BY coalesce((SELECT max(o.position) FROM school_posts o WHERE o.question = q.question), q.position) DESC
 """
 
 
@@ -607,18 +694,21 @@ def list_threads(db: Database, course: int, person: int) -> list[ThreadRow]:
             DESC
     """
     return _select_threads(
-        db, f"q.course = ? AND {can_view_student_sql('q.course', 'q.author')}", order, course, person
+        db, f"q.course = ? AND {can_view_student_sql('q.course', 'q.student')}", order, course, person
     )
 
 
 @query
 def list_student_threads(db: Database, student: int) -> list[ThreadRow]:
     """Return up to `MAX_THREADS` of a student's threads in all courses, most recently active first."""
-    order = (
-        "ORDER BY coalesce((SELECT max(o.position) FROM school_posts o WHERE o.question = q.question), "
-        "q.position) DESC"
-    )
-    return _select_threads(db, "q.author = ?", order, student)
+    return _select_threads(db, "q.student = ?", _RECENT_FIRST, student)
+
+
+@query
+def list_threads_of_student(db: Database, course: int, student: int, person: int) -> list[ThreadRow]:
+    """Like `list_student_threads` for one course, if the staff member `person` can see the student."""
+    where = f"q.course = ? AND q.student = ? AND {can_view_student_sql('q.course', 'q.student')}"
+    return _select_threads(db, where, _RECENT_FIRST, course, student, person)
 
 
 def _select_threads(db: Database, where: str, order: str, *arguments: int) -> list[ThreadRow]:
@@ -652,11 +742,11 @@ def list_posts(db: Database, question: int) -> list[PostRow]:
 _FOR_PERSON = """(
     EXISTS (SELECT 1 FROM school_enrolments e
         WHERE e.course = w.course AND e.student = :person AND e.active AND e.timestamp <= w.timestamp)
-    OR EXISTS (SELECT 1 FROM school_threads q WHERE q.question = w.question AND q.author = :person))"""
+    OR EXISTS (SELECT 1 FROM school_threads q WHERE q.question = w.question AND q.student = :person))"""
 """Matches class answers posted while the person was enrolled, or in answer to their own question."""
 _PERSON_PREFILTER = """(
     w.course IN (SELECT e.course FROM school_enrolments e WHERE e.student = :person AND e.active)
-    OR w.question IN (SELECT q.question FROM school_threads q WHERE q.author = :person))"""
+    OR w.question IN (SELECT q.question FROM school_threads q WHERE q.student = :person))"""
 """Avoids scanning the answers of unrelated courses."""
 _SEEN = (
     "(SELECT d.timestamp FROM school_class_answers_seen d WHERE d.answer = w.answer AND d.student = :person)"
@@ -694,7 +784,7 @@ def list_unanswered_counts(db: Database, person: int) -> list[UnansweredRow]:
             FROM school_staff f
             JOIN school_courses k ON k.course = f.course AND NOT k.archived
             JOIN school_threads q ON q.course = k.course AND q.waiting IS NOT NULL AND NOT q.resolved
-            WHERE f.person = ? AND {teaches_student_sql("q.author")}
+            WHERE f.person = ? AND {teaches_student_sql("q.student")}
             GROUP BY k.course ORDER BY min(q.waiting), k.course
             """,
             (person,),
@@ -704,7 +794,7 @@ def list_unanswered_counts(db: Database, person: int) -> list[UnansweredRow]:
 
 @query
 def list_unread_replies(db: Database, student: int) -> list[ReplyRow]:
-    """Return a student's unread replies and class answers, newest first."""
+    """Return a student's unread messages from staff and class answers, newest first."""
     cursor = db.execute(
         f"""
         SELECT u.item, u.to_class, u.course, c.title AS course_title,
@@ -714,11 +804,14 @@ def list_unread_replies(db: Database, student: int) -> list[ReplyRow]:
             SELECT o.post AS item, 0 AS to_class, q.course, q.assignment, q.question, '' AS title,
                 o.author, o.timestamp, o.position
             FROM school_threads q JOIN school_posts o ON o.question = q.question
-            WHERE q.author = :person AND o.staff AND o.seen IS NULL
+            WHERE q.student = :person AND o.staff AND o.seen IS NULL
+            UNION ALL
+            SELECT q.question, 0, q.course, q.assignment, q.question, '', q.author, q.timestamp, q.position
+            FROM school_threads q WHERE q.student = :person AND {_UNREAD_OPENING}
             UNION ALL
             SELECT w.answer, 1, w.course, w.assignment,
                 (SELECT q.question FROM school_threads q
-                    WHERE q.question = w.question AND q.author = :person),
+                    WHERE q.question = w.question AND q.student = :person),
                 w.title, w.author, w.timestamp, w.position
             FROM school_class_answers w
             WHERE {_PERSON_PREFILTER} AND {_FOR_PERSON} AND {_SEEN} IS NULL

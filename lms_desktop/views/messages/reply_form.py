@@ -78,7 +78,7 @@ class ReplyForm(Card):
         self._summary: ThreadSummary | None = None
         self._pages: list[Source] = []
         self.error_banner = FormErrorBanner(self)
-        heading = _("Your reply") if staff else _("Write a follow-up")
+        heading = _("Your reply") if staff else _("Write a reply")
         self.text = named(QPlainTextEdit(), f"{name_prefix}.reply", heading)
         self.text.setPlaceholderText(heading)
         self.text.setTabChangesFocus(True)
@@ -150,7 +150,9 @@ class ReplyForm(Card):
             _("Reopen") if thread.summary.state is ThreadState.RESOLVED else _("Mark as resolved"),
         )
         self._resolve_button.setVisible(self._is_staff and thread.summary.state is not ThreadState.ANSWERED)
-        self._audience_selector.setVisible(self._is_staff and thread.is_staff)
+        self._audience_selector.setVisible(
+            self._is_staff and thread.is_staff and not thread.summary.is_from_staff
+        )
         self.show()
         if is_new_thread:
             if self._autosave is not None:

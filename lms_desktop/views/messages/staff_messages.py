@@ -10,17 +10,26 @@ from lms_desktop.client.messages.threads import MessageThread, ThreadSummary
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.views.messages.thread_view import ThreadPage, format_topic, state_badge
+from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
+from lms_desktop.views.messages.thread_view import (
+    ThreadPage,
+    format_title,
+    format_topic,
+    is_sent_by_staff,
+    state_badge,
+)
 from lms_desktop.views.screen.page import PageContext, Route
-from lms_desktop.views.widgets.common import EmptyState, hbox, label, shortcut, vbox, wrap_layout
+from lms_desktop.views.widgets.common import EmptyState, button, hbox, label, shortcut, vbox, wrap_layout
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
 
 INITIAL_WIDTHS = (420, 590)  # list, thread
 MIN_WIDTHS = (290, 420)
-FILTERS: tuple[tuple[str, ThreadState | None], ...] = (
+SENT = "sent"
+FILTERS: tuple[tuple[str, ThreadState | str | None], ...] = (
     (N_("Unanswered"), ThreadState.UNANSWERED),
     (N_("Answered"), ThreadState.ANSWERED),
+    (N_("Sent"), SENT),
     (N_("Resolved"), ThreadState.RESOLVED),
     (N_("All"), None),
 )
@@ -30,20 +39,24 @@ def status_badge(summary: ThreadSummary) -> tuple[str, str]:
     """Return a thread's badge text and colour: its waiting time if unanswered, otherwise its state."""
     if summary.state is ThreadState.UNANSWERED:
         return summary.age or _("New"), "warning"
-    return state_badge(summary.state)
+    return state_badge(summary, staff=True)
+
+
+def _filter_value(summary: ThreadSummary) -> ThreadState | str:
+    return SENT if is_sent_by_staff(summary) else summary.state
 
 
 class StaffMessagesPage(ThreadPage):
     """The threads of all courses that the user teaches. The route's `item` preselects one."""
 
     shortcut_help = (
-        (N_("J / K"), N_("Next or previous question")),
+        (N_("J / K"), N_("Next or previous thread")),
         ("R", N_("Reply")),
         ("Esc", N_("Close the cited page")),
     )
 
     def __init__(self, context: PageContext, route: Route) -> None:
-        placeholder = EmptyState("question", _("Select a question"), _("The discussion will appear here."))
+        placeholder = EmptyState("question", _("Select a message"), _("The discussion will appear here."))
         super().__init__(context, "staff_questions", placeholder, staff=True)
         self._requested: int | None = route.item
         self._summaries: tuple[ThreadSummary, ...] = ()
@@ -63,7 +76,7 @@ class StaffMessagesPage(ThreadPage):
             [
                 Column(_("Student"), lambda summary: summary.name, 104, strong=True),
                 Column(
-                    _("Question"),
+                    _("Message"),
                     lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
                     tip=lambda summary: format_topic(summary),
                 ),
@@ -73,16 +86,14 @@ class StaffMessagesPage(ThreadPage):
                     104,
                     tone=lambda summary: status_badge(summary)[1],
                     key=lambda summary: summary.timestamp,
-                    tip=lambda summary: _("Asked {ago}").format(
-                        ago=format_time_ago(summary.timestamp, zone, now_ms())
-                    ),
+                    tip=lambda summary: format_time_ago(summary.timestamp, zone, now_ms()),
                 ),
             ],
             identity=lambda summary: summary.question,
         )
         self.list.row_selected.connect(self._on_selected)
         self._empty_state = EmptyState(
-            "check-circle", _("No questions to show"), _("Your students' questions will appear here.")
+            "check-circle", _("No messages to show"), _("Change the filters to see other messages.")
         )
         self.list.row_activated.connect(lambda _: self.reply.text.setFocus())
         left = wrap_layout(
@@ -90,7 +101,10 @@ class StaffMessagesPage(ThreadPage):
         )
         split = self.create_splitter(left, INITIAL_WIDTHS, MIN_WIDTHS)
         content = QWidget()
-        head = hbox(vbox(label(_("Messages"), "display"), self._count_label, gap=2), None, self.save)
+        new = button(_("&New message ..."), "staff_questions.new", icon_name="plus", on_click=self._compose)
+        if not can_message_students(self.session):
+            new.hide()
+        head = hbox(vbox(label(_("Messages"), "display"), self._count_label, gap=2), None, self.save, new)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
         self.set_content(content)
         self.show_placeholder()
@@ -104,6 +118,11 @@ class StaffMessagesPage(ThreadPage):
     async def load(self) -> None:
         self.show_questions(await api.list_course_threads(self.session))
 
+    def _compose(self) -> None:
+        dialog = NewMessageDialog(self, self.context, course=self.course.currentData())
+        dialog.accepted.connect(lambda: self.state.setCurrentIndex(self.state.findData(SENT)))
+        dialog.open()
+
     def show_questions(self, summaries: tuple[ThreadSummary, ...]) -> None:
         """List the threads that match the filters."""
         self._summaries = summaries
@@ -115,8 +134,8 @@ class StaffMessagesPage(ThreadPage):
             dict.fromkeys((summary.course_title, summary.course) for summary in summaries)
         )
         requested = next((summary for summary in summaries if summary.question == self._requested), None)
-        if requested is not None and requested.state is not self.state.currentData():
-            self.state.setCurrentIndex(self.state.findData(requested.state))
+        if requested is not None and _filter_value(requested) != self.state.currentData():
+            self.state.setCurrentIndex(self.state.findData(_filter_value(requested)))
         self._filter()
         if requested is not None:
             self._requested = None
@@ -134,7 +153,7 @@ class StaffMessagesPage(ThreadPage):
         rows = [
             summary
             for summary in self._summaries
-            if (state is None or summary.state is state or summary.question == shown)
+            if (state is None or _filter_value(summary) == state or summary.question == shown)
             and (course is None or summary.course == course)
         ]
         self.list.set_rows(rows)
@@ -165,4 +184,4 @@ class StaffMessagesPage(ThreadPage):
             self.open_question(summary)
 
     def export_file_name(self, summary: ThreadSummary) -> str:
-        return _("Question from {name}.pdf").format(name=summary.name)
+        return f"{format_title(summary, staff=True)}.pdf"

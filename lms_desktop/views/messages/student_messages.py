@@ -8,11 +8,11 @@ from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.messages import threads as api
 from lms_desktop.client.messages.threads import MessageThread, PublishedAnswer, ThreadSummary
 from lms_desktop.i18n import N_, _
-from lms_desktop.school.messages.threads import ThreadState
 from lms_desktop.text.tex_text import replace_tex
-from lms_desktop.views.messages.thread_view import ThreadPage, format_topic, state_badge
+from lms_desktop.views.messages.thread_view import ThreadPage, format_title, format_topic, state_badge
 from lms_desktop.views.screen.page import PageContext, Route
-from lms_desktop.views.widgets.common import EmptyState, hbox, label, named, vbox, wrap_layout
+from lms_desktop.views.tutor.ask_instructor import AskInstructorDialog
+from lms_desktop.views.widgets.common import EmptyState, button, hbox, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.tables import Column, Table
 
 INITIAL_WIDTHS = (430, 580)  # list, thread
@@ -20,30 +20,28 @@ MIN_WIDTHS = (260, 400)
 
 
 def status_badge(summary: ThreadSummary) -> tuple[str, str]:
-    """Return the badge text and colour that a thread's author sees."""
+    """Return the badge text and colour that a thread's student sees."""
     if summary.unread:
-        return _("New reply"), "accent"
-    if summary.state is ThreadState.UNANSWERED:
-        return _("Unanswered"), "warning"
-    return state_badge(summary.state)
+        return _("New message") if summary.is_from_staff else _("New reply"), "accent"
+    return state_badge(summary, staff=False)
 
 
 class StudentMessagesPage(ThreadPage):
     """Tabs for the student's threads and class answers. The route's `item` preselects one of either."""
 
-    shortcut_help = (("Enter", N_("Open the question")), ("Esc", N_("Close the cited page")))
+    shortcut_help = (("Enter", N_("Open the message")), ("Esc", N_("Close the cited page")))
 
     def __init__(self, context: PageContext, route: Route) -> None:
-        placeholder = EmptyState("question", _("Select a question"), _("The discussion will appear here."))
+        placeholder = EmptyState("question", _("Select a message"), _("The discussion will appear here."))
         super().__init__(context, "questions", placeholder, staff=False)
         self._requested: int | None = route.item
         zone = context.zone
         self.threads: Table[ThreadSummary] = Table(
             "questions.mine",
-            _("My questions"),
+            _("My messages"),
             [
                 Column(
-                    _("Question"),
+                    _("Message"),
                     lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
                     strong=True,
                     tip=lambda summary: (
@@ -79,11 +77,8 @@ class StudentMessagesPage(ThreadPage):
         self.answers.row_selected.connect(self._on_answer)
         self._no_questions = EmptyState(
             "question",
-            _("No questions yet"),
-            _(
-                "Ask the tutor about a course or an assignment. If it cannot help, you can send the "
-                "question to your instructor."
-            ),
+            _("No messages yet"),
+            _("Private messages between you and your instructors will appear here."),
         )
         self._no_answers = EmptyState(
             "people",
@@ -94,7 +89,7 @@ class StudentMessagesPage(ThreadPage):
         self.tabs.tabBar().setObjectName("questions.tab_bar")
         self.tabs.tabBar().setAccessibleName(_("Messages"))
         for title, table, empty in (
-            (_("My questions"), self.threads, self._no_questions),
+            (_("My messages"), self.threads, self._no_questions),
             (_("Class answers"), self.answers, self._no_answers),
         ):
             tab = wrap_layout(vbox(table, empty, gap=0, margins=(0, 10, 0, 0), stretch=0))
@@ -102,7 +97,8 @@ class StudentMessagesPage(ThreadPage):
         self.tabs.currentChanged.connect(lambda _: self._on_tab())
         split = self.create_splitter(self.tabs, INITIAL_WIDTHS, MIN_WIDTHS)
         content = QWidget()
-        head = hbox(label(_("Messages"), "display"), None, self.save)
+        new = button(_("&New message ..."), "questions.new", icon_name="plus", on_click=self._compose)
+        head = hbox(label(_("Messages"), "display"), None, self.save, new)
         content.setLayout(vbox(head, split, gap=12, margins=(24, 20, 24, 20), stretch=1))
         self.set_content(content)
         self.show_placeholder()
@@ -111,6 +107,9 @@ class StudentMessagesPage(ThreadPage):
         summaries = await api.list_own_threads(self.session)
         answers = await api.list_class_answers(self.session)
         self.show_questions(summaries, answers)
+
+    def _compose(self) -> None:
+        AskInstructorDialog(self, self.context, course=None, assignment=None).open()
 
     def show_questions(
         self, summaries: tuple[ThreadSummary, ...], answers: tuple[PublishedAnswer, ...]
@@ -127,7 +126,7 @@ class StudentMessagesPage(ThreadPage):
         unread = sum(summary.unread for summary in summaries)
         new = sum(answer.new for answer in answers)
         self.tabs.setTabText(
-            0, _("My questions ({unread} new)").format(unread=unread) if unread else _("My questions")
+            0, _("My messages ({unread} new)").format(unread=unread) if unread else _("My messages")
         )
         self.tabs.setTabText(1, _("Class answers ({new} new)").format(new=new) if new else _("Class answers"))
         if self._requested is not None:
@@ -173,4 +172,6 @@ class StudentMessagesPage(ThreadPage):
                 self.context.run_in_background(api.mark_read(self.session, item=answer.answer))
 
     def export_file_name(self, summary: ThreadSummary) -> str:
+        if summary.is_from_staff:
+            return f"{format_title(summary, staff=False)}.pdf"
         return _("Question about {about}.pdf").format(about=format_topic(summary))

@@ -45,15 +45,33 @@ STATE_LABELS = {
 }
 
 
-def state_badge(state: ThreadState) -> tuple[str, str]:
-    """Return the translated label and colour of a thread state."""
-    text, tone = STATE_LABELS[state]
-    return _(text), tone
+def is_sent_by_staff(summary: ThreadSummary) -> bool:
+    """Return whether staff started a thread that is open, and in which the student awaits no reply."""
+    return summary.is_from_staff and summary.state is ThreadState.ANSWERED
+
+
+def state_badge(summary: ThreadSummary, *, staff: bool) -> tuple[str, str]:
+    """Return the translated label and colour of a thread's state. The label is empty if none applies."""
+    if not is_sent_by_staff(summary):
+        text, tone = STATE_LABELS[summary.state]
+        return _(text), tone
+    if not staff:
+        return "", ""
+    return (_("Not read yet"), "") if summary.unread else (_("Read"), "success")
 
 
 def format_topic(item: ThreadSummary | PublishedAnswer) -> str:
     """Return the course title, followed by the assignment title if there is one."""
     return f"{item.course_title}  ·  {item.assignment_title}" if item.assignment_title else item.course_title
+
+
+def format_title(summary: ThreadSummary, *, staff: bool) -> str:
+    """Return a thread's heading, for staff or for its student."""
+    if not summary.is_from_staff:
+        return _("Question from {name}").format(name=summary.name) if staff else _("Your question")
+    if staff:
+        return _("Message to {name}").format(name=summary.name)
+    return _("Message from {name}").format(name=summary.sender_name)
 
 
 def create_citation_cards(
@@ -88,6 +106,10 @@ def create_post_card(
     pills += [pill(_("Shared with class"), "success")] if post.is_class_answer else []
     if post.unread:
         pills.append(pill(_("Not read yet")) if staff else pill(_("New"), "accent"))
+    elif staff and post.read_ms is not None:
+        read = pill(_("Read"), "success")
+        read.setToolTip(format_datetime(post.read_ms, zone, now_ms()))
+        pills.append(read)
     actions: list[LayoutItem] = []
     if on_unpublish is not None and post.is_class_answer:
         text = _("Unpu&blish")
@@ -172,13 +194,12 @@ class ThreadView(ScrollPage):
             isinstance(self.current, MessageThread) and self.current.summary.question == summary.question
         )
         self.current = thread
-        self._title.setText(
-            _("Question from {name}").format(name=summary.name) if self._on_unpublish else _("Your question")
-        )
-        text, tone = state_badge(summary.state)
+        is_staff = self._on_unpublish is not None
+        self._title.setText(format_title(summary, staff=is_staff))
+        text, tone = state_badge(summary, staff=is_staff)
         self._state.setText(text)
         restyle(self._state, tone=tone)
-        self._state.show()
+        self._state.setVisible(not is_sent_by_staff(summary))  # each post says whether it was read
         is_waiting = summary.state is ThreadState.UNANSWERED and summary.age
         subtitle = _("{about}  ·  waiting for {age}") if is_waiting else "{about}"
         self._subtitle.setText(subtitle.format(about=format_topic(summary), age=summary.age))
@@ -277,7 +298,7 @@ class ThreadPage(Page):
         self.reply = ReplyForm(name, context, self.tasks, self.refresh, staff=staff)
         files = FileActions(self, context, self.tasks)
         self.save = files.menu(
-            name, self._current_file_name, self._render_pdf, _("Save or print this question")
+            name, self._current_file_name, self._render_pdf, _("Save or print this thread")
         )
 
     def create_splitter(
@@ -346,7 +367,7 @@ class ThreadPage(Page):
     async def _render_pdf(self) -> bytes:
         shown = self.thread_view.current
         if not isinstance(shown, MessageThread):
-            raise InvalidInputError(_("Select a question first."))
+            raise InvalidInputError(_("Select a message first."))
         return await api.render_thread_pdf(self.session, question=shown.summary.question)
 
     def close_page(self) -> None:

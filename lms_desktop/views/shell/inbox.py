@@ -30,6 +30,7 @@ VISIBLE_ROWS = 10
 # The label and colour of each kind of item.
 KIND_LABELS = {
     InboxKind.FEEDBACK: (N_("Feedback"), "success"),
+    InboxKind.MESSAGE: (N_("New message"), "accent"),
     InboxKind.REPLY: (N_("New reply"), "accent"),
     InboxKind.CLASS_ANSWER: (N_("Answer"), "accent"),
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
@@ -76,6 +77,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.FEEDBACK: assignment,
         InboxKind.MATERIAL: Route("material", item.number, item.subtitle, item.course),
         InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),
+        InboxKind.MESSAGE: question,
         InboxKind.REPLY: question,
         InboxKind.CLASS_ANSWER: question,
         InboxKind.QUESTION: Route("staff_questions", 0, _("Messages"), item.number),

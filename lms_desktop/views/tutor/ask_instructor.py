@@ -14,6 +14,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import Banner, label, named, set_visible
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import ToastAction
 
 MAX_QUESTION_CHARS = limits.MAX_POST_LENGTH
@@ -29,14 +30,14 @@ def collect_citations(
 
 
 class AskInstructorDialog(Dialog):
-    """Sends a question to the staff of a course."""
+    """Sends a question to the staff of `course`. If that is None, the student chooses one."""
 
     def __init__(
         self,
         parent: QWidget,
         context: PageContext,
         *,
-        course: int,
+        course: int | None,
         assignment: int | None,
         question: str = "",
         conversation: Conversation | None = None,
@@ -52,7 +53,8 @@ class AskInstructorDialog(Dialog):
             width=600,
         )
         self._context = context
-        self._scope = (course, assignment)
+        self._course = course
+        self._assignment = assignment
         self._conversation = conversation
         self._pages = collect_citations(conversation, pages)
         name = "ask_instructor"
@@ -95,6 +97,11 @@ class AskInstructorDialog(Dialog):
             ),
             "accent",
         )
+        self.course = DropDown(f"{name}.course", _("Course"))
+        self.course.elide_to(20)
+        if course is None:
+            self.add(form_field(_("C&ourse"), self.course))
+            self.tasks.start(self._load_courses(), on_error=self.show_error)
         self.add(
             form_field(_("&Question"), self.text),
             self._length_label,
@@ -104,9 +111,13 @@ class AskInstructorDialog(Dialog):
             self._pages_label,
             privacy_note,
         )
-        FormAutosave(self, context, f"{course}/{assignment or 0}/{question}")
+        FormAutosave(self, context, f"{course or 0}/{assignment or 0}/{question}")
         self.on_submit = self._send
         self._update_length()
+
+    async def _load_courses(self) -> None:
+        for row in await api.list_own_courses(self._context.session):
+            self.course.addItem(row.content.title, row.course)
 
     def _update_length(self) -> None:
         length = len(self.text.toPlainText().strip())
@@ -121,12 +132,14 @@ class AskInstructorDialog(Dialog):
         text = self.text.toPlainText().strip()
         if not text:
             raise InvalidInputError(_("Write your question first."))
-        course, assignment = self._scope
+        course = self._course or self.course.currentData()
+        if course is None:
+            raise InvalidInputError(_("You are not enrolled in any course."))
         is_linked = self._conversation is not None and self.link_conversation.isChecked()
         sent = await api.ask_instructor(
             self._context.session,
             course=course,
-            assignment=assignment,
+            assignment=self._assignment,
             text=text,
             conversation=self._conversation.first_exchange.conversation if is_linked else None,
             pages=self._pages if self.include_pages.isChecked() else (),
@@ -137,6 +150,6 @@ class AskInstructorDialog(Dialog):
             else _("Question sent to your instructor")
         )
         action = ToastAction(
-            _("View my questions"), lambda: self._context.navigate(Route("questions", 0, _("Messages")))
+            _("View my messages"), lambda: self._context.navigate(Route("questions", 0, _("Messages")))
         )
         self.messages.success(message, action=action)

@@ -36,7 +36,7 @@ from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.home_access import devices
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.machines import machines, setup
-from lms_desktop.client.messages import threads
+from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -316,6 +316,9 @@ class Story:
         await threads.set_resolved(staff, question=thread)
         answer = await threads.publish_class_answer(staff, course=self.course, title="By hand?", text="Yes.")
         await threads.unpublish_class_answer(staff, answer=answer.record_id)
+        await sending.message_students(
+            staff, course=self.course, students=[self.yusuf.person.number], text="Please see me."
+        )
 
     async def _ask_tutor(self) -> None:
         """Sign the answer in the node's place, so that no model is needed."""

@@ -51,6 +51,6 @@ class ReportProblemDialog(Dialog):
             else _("Report sent to your instructor")
         )
         action = ToastAction(
-            _("View my questions"), lambda: context.navigate(Route("questions", 0, _("Messages")))
+            _("View my messages"), lambda: context.navigate(Route("questions", 0, _("Messages")))
         )
         self.messages.success(message, action=action)

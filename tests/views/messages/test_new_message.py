@@ -1,0 +1,61 @@
+"""Starting a thread in the UI, as staff or as a student."""
+
+from lms_desktop.client.messages import threads as api
+from lms_desktop.views.widgets.people_picker import PERSON_ROLE
+from tests.views.accessibility import find_label_problems
+from tests.views.messages.test_messages import badge, current_thread_id, load_course, navigate
+
+
+def test_student_is_notified_replies_and_staff_see_that_it_was_read(open_app) -> None:
+    mia = open_app("B").sign_in("mia")
+    omar = open_app("C").sign_in("omar")
+    unread = badge(mia, "questions")
+    unanswered = badge(omar, "staff_questions")
+    navigate(omar, "staff_questions")
+    omar.press("staff_questions.new", settle=False)
+    dialog = omar.dialog("new_message")
+    omar.wait_until(lambda: not dialog.tasks.running)
+    dialog.course.setCurrentIndex(dialog.course.findData(load_course(omar).row.course))
+    omar.wait_until(lambda: not dialog.tasks.running)
+    assert find_label_problems(dialog) == []
+    assert not dialog.submit_button.isEnabled()
+    listed = [dialog.students.list.item(row).data(PERSON_ROLE) for row in range(dialog.students.list.count())]
+    assert omar.window.session.person.number not in listed
+    dialog.students.select_people([mia.window.session.person.number])
+    dialog.text.setPlainText("Please see me after the lesson.")
+    omar.press("new_message.ok", settle=False)
+    omar.wait_until_closed("new_message")
+    omar.wait_until(lambda: any(row.is_from_staff for row in omar.page.list.rows.rows))
+    (thread,) = (row.question for row in omar.page.list.rows.rows if row.is_from_staff)
+    omar.page.list.select(thread)
+    omar.wait_for_text("Message to Mia Larsen")
+    omar.wait_for_text("Not read yet")
+    assert not omar.page.reply.to_class.isVisible()
+    assert badge(omar, "staff_questions") == unanswered
+
+    mia.wait_until(lambda: badge(mia, "questions") == unread + 1)
+    mia.wait_for_text("Omar Haddad sent you a message")
+    navigate(mia, "questions", thread)
+    mia.wait_until(lambda: current_thread_id(mia.page.thread_view) == thread)
+    mia.wait_for_text("Message from Omar Haddad")
+    mia.wait_until(lambda: badge(mia, "questions") == unread)
+    omar.wait_until(lambda: omar.page.thread_view.current.posts[0].read_ms is not None)
+    mia.type("questions.reply", "I will come at noon.")
+    mia.press("questions.send")
+    omar.wait_until(lambda: badge(omar, "staff_questions") == unanswered + 1)
+    omar.wait_for_text("I will come at noon.")
+
+
+def test_student_writes_to_course_staff_without_the_tutor(open_app) -> None:
+    mia = open_app("B").sign_in("mia")
+    course = load_course(mia).row.course
+    navigate(mia, "questions")
+    mia.press("questions.new", settle=False)
+    dialog = mia.dialog("ask_instructor")
+    mia.wait_until(lambda: not dialog.tasks.running)
+    dialog.course.setCurrentIndex(dialog.course.findData(course))
+    dialog.text.setPlainText("I will miss Friday.")
+    mia.press("ask_instructor.ok", settle=False)
+    mia.wait_until_closed("ask_instructor")
+    newest = mia.run(api.list_own_threads(mia.window.session))[0]
+    assert (newest.course, newest.text) == (course, "I will miss Friday.")
