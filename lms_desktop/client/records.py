@@ -98,7 +98,8 @@ async def save_record(  # noqa: PLR0913
     label = record_label(content.TYPE)
     await _require_known_format(session, type(content), address, [student])
     links = linked_blobs or {}
-    edited_at = None if session.person.role is Role.STUDENT else await session.edit_time()
+    is_timed = session.person.role is not Role.STUDENT and not content.MERGED
+    edited_at = await session.edit_time() if is_timed else None
     encrypt = await prepare_save(
         session,
         content,

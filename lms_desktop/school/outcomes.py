@@ -151,6 +151,7 @@ class Outcome(IntEnum):
     UNKNOWN_ANNOUNCEMENT = 160
 
     # Records.
+    TOO_MANY_LESSON_SAVES = 230
     TOO_MANY_RECORDS = 300
     REGRADES_CLOSED = 301
 
@@ -337,6 +338,9 @@ _MESSAGES: dict[Outcome, str] = {
         "This recovery does not match the school's records. Restore the backup again."
     ),
     Outcome.REGRADES_CLOSED: N_("Regrade requests are closed for this assignment. Contact your instructor."),
+    Outcome.TOO_MANY_LESSON_SAVES: N_(
+        "This lesson has been changed too many times. Add another lesson on that day instead."
+    ),
     Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
     Outcome.DEVICE_NOT_ALLOWED: N_(
         "This way of signing in is turned off for you. Use your passphrase at school."
@@ -387,3 +391,4 @@ class Changes(IntFlag):
     ERASED = 8192
     DRAFTS = 16384
     QUIZZES = 32768
+    ATTENDANCE = 131072

@@ -149,6 +149,8 @@ class RecordContent(ItemPlaintext):
     """Students who may read it may also do so through the gateway."""
     STUDENT_RESTORABLE: ClassVar[bool] = False
     """Its student may restore it after a disaster recovery although it is not audited."""
+    MERGED: ClassVar[bool] = False
+    """Readers merge all its versions, so apps never drop one in favour of a newer one."""
 
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):

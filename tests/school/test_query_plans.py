@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from lms_desktop.school import records, revisions, rules
+from lms_desktop.school.attendance import attendance
 from lms_desktop.school.audit import audit, rejections
 from lms_desktop.school.courses import announcements, assignments, courses, drafts, materials, overrides
 from lms_desktop.school.gradebook import gradebook
@@ -33,6 +34,8 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (threads.list_class_answers, (1, 1)),
     (threads.list_unanswered_counts, (1,)),
     (threads.list_unread_replies, (1,)),
+    (attendance.list_lesson_changes, (1, 1, 2)),
+    (attendance.list_attendees, (1,)),
     (tutor.list_tutor_settings, (1,)),
     (tutor.get_tutor_policy, (1, 1, 1)),
     (tutor.list_course_exchanges, (1, 1, 0)),

@@ -282,7 +282,10 @@ class _Restorer:
     ) -> Command:
         address = command.address
         for row in await self._session.query(list_records, command.type, 0, *address):
-            if row.timestamp > change.details.timestamp and row.item not in self._lost.replaced.values():
+            is_newer = (
+                row.timestamp > change.details.timestamp and row.item not in self._lost.replaced.values()
+            )
+            if is_newer and not content.MERGED:
                 raise NotRestorableError(_("A newer version has been saved since. It was kept."))
         release = command.content.student is not None
         build = await prepare_save(

@@ -18,6 +18,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client import records
+from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
@@ -53,6 +54,7 @@ from lms_desktop.demo.school import submit_file, wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
+from lms_desktop.school.attendance.attendance import LessonKey, Mark
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType
@@ -78,6 +80,7 @@ from lms_desktop.wire import encode
 from tests.e2e import lab
 from tests.e2e.home_access.devices import enable_access
 from tests.e2e.remote import submit_from_home
+from tests.support.attendance import mark_lesson
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -113,6 +116,7 @@ class Story:
         await self._ask_tutor()
 
     async def second_term(self) -> None:
+        await self._take_attendance()
         await self._sit_exam()
         await self._reschedule_quiz()
         await self._take_random_quiz()
@@ -351,6 +355,10 @@ class Story:
             return TutorExchange(self.course, None, random_bytes(16), now, machine, answer.status, item)
 
         await mia.send(exchange, label="Tutor")
+
+    async def _take_attendance(self) -> None:
+        marks = {self.mia.person.number: Mark.PRESENT, self.yusuf.person.number: Mark.ABSENT}
+        await mark_lesson(self.staff, self.course, LessonKey(await school_today(self.staff)), marks)
 
     async def _sit_exam(self) -> None:
         """Mia gives every solution. Yusuf changes the first part of each."""

@@ -1,0 +1,249 @@
+"""A course's lessons with their marks, and each student's totals. Only its instructors can read them."""
+
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import date
+from fractions import Fraction
+from typing import Final
+
+from lms_desktop.client.attendance.merging import Lesson, LessonSave, merge_saves
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.queued_edits import list_queued_edits
+from lms_desktop.client.records import decrypt_records
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.attendance.attendance import (
+    MAX_LESSONS_PER_DAY,
+    AttendeeRow,
+    LessonChange,
+    LessonKey,
+    Mark,
+    list_attendees,
+    list_lesson_changes,
+)
+from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
+from lms_desktop.school.courses.courses import get_course
+from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.schema import Number
+from lms_desktop.wire import Record
+
+RECENT_LESSONS: Final = 10
+_MARK_LABELS: Final = {
+    Mark.UNMARKED: N_("Unmarked"),
+    Mark.PRESENT: N_("Present"),
+    Mark.LATE: N_("Late"),
+    Mark.ABSENT: N_("Absent"),
+    Mark.EXCUSED: N_("Excused"),
+    None: N_("Unresolved"),
+}
+
+
+def mark_label(mark: Mark | None) -> str:
+    """Return the localised name of a mark, or of a disagreement (None)."""
+    return _(_MARK_LABELS[mark])
+
+
+@dataclass(frozen=True, slots=True)
+class AttendanceSummary:
+    """One student's marks at the lessons within their enrolment.
+
+    Attributes:
+        unresolved: The lessons on which teachers disagree. They count as no other mark.
+        recent: Their last `RECENT_LESSONS` marks, oldest first. None is an unresolved one.
+    """
+
+    present: int = 0
+    late: int = 0
+    absent: int = 0
+    excused: int = 0
+    unresolved: int = 0
+    recent: tuple[tuple[LessonKey, Mark | None], ...] = ()
+
+    @property
+    def marked(self) -> int:
+        """The number of lessons with an agreed mark."""
+        return self.present + self.late + self.absent + self.excused
+
+    @property
+    def rate(self) -> Fraction | None:
+        """The share of the unexcused lessons that they attended, even late. None if there are none."""
+        expected = self.marked - self.excused
+        return Fraction(self.present + self.late, expected) if expected else None
+
+
+@dataclass(frozen=True, slots=True)
+class Attendee:
+    """A current or former student.
+
+    Attributes:
+        periods: The first and last day of each enrolment. The current one ends on `date.max`.
+    """
+
+    student: int
+    name: str
+    username: str
+    periods: tuple[tuple[date, date], ...]
+
+    @property
+    def has_left(self) -> bool:
+        return self.periods[-1][1] != date.max
+
+    def is_enrolled_on(self, day: date) -> bool:
+        """Return whether they were enrolled for any part of a day."""
+        return any(first <= day <= last for first, last in self.periods)
+
+
+@dataclass(frozen=True, slots=True)
+class Register:
+    """A course's attendance, including the user's saves that wait in this computer's outbox.
+
+    Attributes:
+        attendees: Sorted by name.
+        records: Every lesson that was ever saved, deleted ones included, oldest first.
+        log_time: The cluster time when it was loaded. It and `erasure_stamp` are for the next `LessonChange`.
+    """
+
+    course: int
+    attendees: Sequence[Attendee]
+    records: Mapping[LessonKey, Lesson]
+    log_time: int
+    erasure_stamp: int
+
+    @property
+    def lessons(self) -> list[Lesson]:
+        """The lessons that exist, oldest first."""
+        return [lesson for lesson in self.records.values() if lesson.exists]
+
+    def lesson(self, key: LessonKey) -> Lesson:
+        """Return a lesson, which is blank unless it exists."""
+        return self.records.get(key) or merge_saves(key, ())
+
+    def summaries(self) -> dict[int, AttendanceSummary]:
+        """Return the totals of every attendee, by student."""
+        lessons = self.lessons
+        return {attendee.student: _summarise(attendee, lessons) for attendee in self.attendees}
+
+
+def _summarise(attendee: Attendee, lessons: Sequence[Lesson]) -> AttendanceSummary:
+    student = attendee.student
+    marks = [
+        (lesson.key, lesson.marks.get(student))
+        for lesson in lessons
+        if (student in lesson.marks or student in lesson.disputes) and attendee.is_enrolled_on(lesson.key.day)
+    ]
+    counts = Counter(mark for _key, mark in marks)
+    return AttendanceSummary(
+        present=counts[Mark.PRESENT],
+        late=counts[Mark.LATE],
+        absent=counts[Mark.ABSENT],
+        excused=counts[Mark.EXCUSED],
+        unresolved=counts[None],
+        recent=tuple(marks[-RECENT_LESSONS:]),
+    )
+
+
+class QueuedLessonChange(Record):
+    """A save that waits in the outbox, and the ID of the version that it creates."""
+
+    SINCE = 2
+
+    item: Number
+    slot: Number
+    change: LessonChange
+
+
+def queued_prefix(course: int) -> str:
+    """Return how the names of a course's `QueuedLessonChange` edits start."""
+    return f"attendance/{course}/"
+
+
+async def load_attendance(
+    session: Session, *, course: int, first: date = date.min, last: date = date.max
+) -> dict[int, AttendanceSummary]:
+    """Return the totals of current and former students, by student. See `load_register`.
+
+    The result is empty unless the user is an instructor of the course, and the school has attendance.
+    """
+    rows = await session.query(get_course, course, session.person.number)
+    if not (rows and rows[0].is_staff and session.supports(LessonChange)):
+        return {}
+    return (await load_register(session, course=course, first=first, last=last)).summaries()
+
+
+async def load_register(
+    session: Session, *, course: int, first: date = date.min, last: date = date.max
+) -> Register:
+    """Load the lessons from day `first` to day `last` inclusive, in the school's time zone.
+
+    It needs no quorum. Only those lessons are decrypted, so a short range is cheap. Marks that were entered
+    before their student's erasure are left out.
+
+    Raises:
+        CannotDecryptError: The user lacks the course's key, or a record is damaged or of an unknown format.
+    """
+    slots = range(LessonKey(first).slot, LessonKey(last, MAX_LESSONS_PER_DAY).slot + 1)
+    rows = await session.query(list_attendees, course)
+    erasures = await session.query(list_last_erasures, tuple(row.student for row in rows))
+    erased = {erasure.person: erasure for erasure in erasures if erasure.timestamp}
+    saves = await _load_saves(session, course, slots, erased)
+    lessons = [merge_saves(LessonKey.from_slot(slot), saves[slot]) for slot in sorted(saves)]
+    listed = [row for row in rows if row.left_at is None or row.student not in erased]
+    first_day = min((_day(row.gaps[0][1], session.zone) for row in rows), default=date.min)
+    attendees = [_attendee(row, first_day, session.zone) for row in listed]
+    log_time = (await session.status()).timestamp_ms
+    records = {lesson.key: lesson for lesson in lessons}
+    return Register(course, attendees, records, log_time, await session.erasure_stamp())
+
+
+async def _load_saves(
+    session: Session, course: int, slots: range, erased: Mapping[int, LastErasureRow]
+) -> dict[int, list[LessonSave]]:
+    # The outbox is read first, so that a save that commits meanwhile is not missed.
+    queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
+    rows = await session.query(list_lesson_changes, course, slots[0], slots[-1]) if slots else []
+    saves = defaultdict(list)
+    for row, change in zip(rows, await decrypt_records(session, rows, LessonChange), strict=True):
+        if isinstance(change, CannotDecryptError):
+            raise change
+        saves[row.slot].append(_to_save(row.item, row.author_name, change, erased))
+    committed = {row.item for row in rows}
+    for edit in queued:
+        if edit.slot in slots and edit.item not in committed:
+            save = _to_save(edit.item, session.person.name, edit.change, erased, is_pending=True)
+            saves[edit.slot].append(save)
+    return saves
+
+
+def _to_save(
+    item: int,
+    author_name: str,
+    change: LessonChange,
+    erased: Mapping[int, LastErasureRow],
+    *,
+    is_pending: bool = False,
+) -> LessonSave:
+    marks = {entry.student: entry.mark for entry in change.marks if entry.mark is not None}
+    for student, erasure in erased.items():
+        if erasure.covers(change.log_time, change.erasure_stamp):
+            marks.pop(student, None)
+    return LessonSave(item, author_name, change.action, frozenset(change.seen), marks, is_pending)
+
+
+def _attendee(row: AttendeeRow, first_day: date, zone: str) -> Attendee:
+    """Those who were enrolled on the course's `first_day` also belong to its earlier, paper register."""
+    starts = [_day(joined_at, zone) for _left_at, joined_at in row.gaps]
+    ends = [_day(left_at, zone) for left_at, _joined_at in row.gaps[1:]]
+    ends.append(date.max if row.left_at is None else _day(row.left_at, zone))
+    if starts[0] == first_day:
+        starts[0] = date.min
+    return Attendee(row.student, row.name, row.username, tuple(zip(starts, ends, strict=True)))
+
+
+def _day(time_ms: int, zone: str) -> date:
+    return to_local(time_ms, zone).date()
+
+
+async def school_today(session: Session) -> date:
+    """Return the date in the school's time zone, by cluster time."""
+    return _day(await session.now_ms(), session.zone)

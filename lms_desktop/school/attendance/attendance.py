@@ -1,0 +1,147 @@
+"""Attendance: one record per lesson, for the course's instructors (ADR 0059).
+
+Each version of the record holds the marks that one save changed. `client.attendance.merging` combines them.
+"""
+
+from datetime import date
+from enum import IntEnum
+from typing import Annotated, Any, Final, NamedTuple
+
+import msgspec
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.deadlines import Absences
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import ErasureStamp
+from lms_desktop.school.people.people import NAME_ORDER_SQL, Role
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import RecordContent, RecordPolicy, RecordRow, RecordSave, get_records
+from lms_desktop.school.rules import CommandContext, require, select_int
+from lms_desktop.school.schema import Database, Number, Numbers, Timestamp, length_range
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
+
+MAX_LESSONS: Final = 10_000
+MAX_LESSONS_PER_DAY: Final = 99
+MAX_SAVES_PER_LESSON: Final = 200
+_SLOTS_PER_DAY: Final = MAX_LESSONS_PER_DAY + 1
+_IN_COURSE: Final = "course = ? AND type = ? AND assignment = 0 AND student = 0"
+
+
+class Mark(IntEnum):
+    """A student's attendance at a lesson. Every value encodes to one byte, as None does."""
+
+    UNMARKED = 0
+    PRESENT = 1
+    LATE = 2
+    ABSENT = 3
+    EXCUSED = 4
+
+
+class LessonAction(IntEnum):
+    """What a version of a lesson's record does."""
+
+    MARK = 1
+    DELETE = 2
+    UNDO_DELETE = 3
+
+
+class LessonKey(NamedTuple):
+    """A day in the school's time zone, and a lesson's number on that day, from 1.
+
+    It determines the record's slot, so teachers who cannot reach each other still mark the same lesson.
+    """
+
+    day: date
+    number: int = 1
+
+    @property
+    def slot(self) -> int:
+        """The slot of the lesson's record. Slots sort like keys."""
+        return self.day.toordinal() * _SLOTS_PER_DAY + self.number
+
+    @classmethod
+    def from_slot(cls, slot: int) -> "LessonKey":
+        """Invert `slot`."""
+        ordinal, number = divmod(slot, _SLOTS_PER_DAY)
+        return cls(date.fromordinal(ordinal), number)
+
+
+class StudentMark(Record):
+    """A student's new mark, or None to leave it as it is."""
+
+    student: Number
+    mark: Mark | None
+
+
+class LessonChange(RecordContent):
+    """One save of a lesson's attendance. Its size depends only on the class list and on earlier saves.
+
+    Attributes:
+        seen: The versions that its author had seen. For `UNDO_DELETE`, the deletion.
+        marks: For `MARK`, an entry for every student who was enrolled on that day.
+        log_time: The cluster time when marking began, in Unix ms. With `erasure_stamp`, it tells whether
+            the marks predate a student's erasure.
+    """
+
+    TYPE = "attendance"
+    POLICY = RecordPolicy(
+        N_("Attendance"), Changes.ATTENDANCE, versions=MAX_SAVES_PER_LESSON, max_slots=MAX_LESSONS, since=2
+    )
+    MERGED = True
+
+    action: LessonAction
+    seen: Numbers
+    marks: Annotated[tuple[StudentMark, ...], length_range(0, MAX_ARRAY_ITEMS)] = ()
+    log_time: Timestamp = 0
+    erasure_stamp: ErasureStamp = 0
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Require a lesson's slot, and reject a save that would prune an earlier one with its marks."""
+        ordinal, number = divmod(command.slot, _SLOTS_PER_DAY)
+        require(command.assignment is None, Outcome.INVALID)
+        require(number >= 1 and 1 <= ordinal <= date.max.toordinal(), Outcome.INVALID)
+        sql = f"SELECT count(*) FROM school_records WHERE {_IN_COURSE} AND slot = ?"
+        saves = select_int(db, sql, (command.course, cls.TYPE, command.slot))
+        require(saves < MAX_SAVES_PER_LESSON, Outcome.TOO_MANY_LESSON_SAVES)
+
+
+@query
+def list_lesson_changes(db: Database, course: int, first_slot: int, last_slot: int) -> list[RecordRow]:
+    """Return every unerased version of the lessons in an inclusive range of slots, in log order."""
+    sql = f"""
+        SELECT item FROM school_records d WHERE {_IN_COURSE} AND slot BETWEEN ? AND ?
+            AND (SELECT i.staff_wrapped_key FROM school_items i WHERE i.item = d.item) <> x'00'"""
+    items = db.execute(sql, (course, LessonChange.TYPE, first_slot, last_slot))
+    return get_records(db, tuple(item for (item,) in items))
+
+
+class AttendeeRow(Row):
+    """A current or former student of a course. Times are in Unix ms.
+
+    Attributes:
+        left_at: None while they are enrolled.
+        gaps: When they were not enrolled, in order. The first gap ends with their first enrolment.
+    """
+
+    student: int
+    name: str
+    username: str
+    left_at: int | None
+    gaps: Absences
+
+
+@query
+def list_attendees(db: Database, course: int) -> list[AttendeeRow]:
+    """Return everyone who was ever enrolled in a course and is still a student, sorted by name."""
+    sql = f"""
+        SELECT e.student, p.name, p.username, iif(e.active, NULL, e.timestamp) AS left_at,
+            (SELECT json_group_array(json_array(b.left_at, b.joined_at)) FROM school_absences b
+                WHERE b.course = e.course AND b.student = e.student) AS gaps
+        FROM school_enrolments e JOIN school_people p ON p.person = e.student
+        WHERE e.course = ? AND p.role = {Role.STUDENT.value} ORDER BY {NAME_ORDER_SQL}"""
+
+    def gaps(row: dict[str, Any]) -> dict[str, Any]:
+        return {"gaps": tuple(sorted(msgspec.json.decode(row["gaps"], type=Absences)))}
+
+    return fetch_rows(AttendeeRow, db.execute(sql, (course,)), gaps)
