@@ -237,7 +237,7 @@ def _round_up(size: int, step: int) -> int:
 
 
 class QuestionContent(ItemPlaintext):
-    """The first post of a discussion thread, with the pages that it cites.
+    """The first post of a message thread, with the pages that it cites.
 
     Attributes:
         quiz_item: The index of the question that it reports, in the quiz that the thread is about.
@@ -251,7 +251,7 @@ class QuestionContent(ItemPlaintext):
 
 
 class PostContent(QuestionContent):
-    """A reply in a discussion thread."""
+    """A reply in a message thread."""
 
     TYPE = POST
 

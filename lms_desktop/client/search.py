@@ -1,4 +1,4 @@
-"""Global search over courses, materials, assignments, announcements, discussions and people.
+"""Global search over courses, materials, assignments, announcements, messages and people.
 
 Decryption and matching happen in the user's own app, so queries never leave the machine.
 """
@@ -86,7 +86,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
     entries: list[SearchEntry] = []
     for course in sorted(await list_courses(session, archived=True), key=lambda course: course.archived):
         entries += await _content_entries(session, course, unlisted)
-        entries += await _discussion_entries(session, course)
+        entries += await _message_entries(session, course)
         entries += await _people_entries(session, course)
     if session.person.role is Role.ADMINISTRATOR:
         for person in await session.query(list_people):
@@ -211,7 +211,7 @@ async def _people_entries(session: Session, course: CourseRow) -> list[SearchEnt
     ]
 
 
-async def _discussion_entries(session: Session, course: CourseRow) -> list[SearchEntry]:
+async def _message_entries(session: Session, course: CourseRow) -> list[SearchEntry]:
     """Return a course's shared answers and, for its staff, the students' questions."""
     entries = [
         _entry(SearchKind.ANSWER, row.answer, course, row.title, row.text)

@@ -88,7 +88,7 @@ MAX_PURGE_ENTRIES = 256
 MAX_RECEIPT_BYTES = 60_000
 """Size of a signed receipt, chosen so that a claim fits in an envelope."""
 MAX_THREADS = 500
-"""Discussion threads per student and course, and per query."""
+"""Message threads per student and course, and per query."""
 MAX_POSTS = 200
 """Follow-up posts by the student in one thread. Staff replies are not counted."""
 MAX_POST_LENGTH = 8_000

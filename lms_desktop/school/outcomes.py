@@ -280,11 +280,11 @@ _MESSAGES: dict[Outcome, str] = {
         "You have reached the limit of {limit} saved tutor questions in this course. The tutor will "
         "still answer, but new answers will not be saved."
     ),
-    Outcome.UNKNOWN_THREAD: N_("Discussion not found in this course."),
+    Outcome.UNKNOWN_THREAD: N_("Thread not found in this course."),
     Outcome.TOO_MANY_THREADS: N_(
-        "You have reached the limit of {limit} discussions in this course. Reply to an existing one instead."
+        "You have reached the limit of {limit} threads in this course. Reply to an existing one instead."
     ),
-    Outcome.TOO_MANY_POSTS: N_("You have reached the post limit for this discussion. Start a new one."),
+    Outcome.TOO_MANY_POSTS: N_("You have reached the limit of replies in this thread. Start a new one."),
     Outcome.UNKNOWN_REPLY: N_("Reply not found."),
     Outcome.PRIVATE_THREAD: N_(
         "A thread that staff started cannot be shared with the class. Post an announcement instead."

@@ -70,7 +70,7 @@ def _check_tutor(records: list[dict[str, Any]]) -> None:
 
 
 def _secrets(pdf: Path) -> dict[str, bytes]:
-    """Return what no disk may contain: the submission, its file name, feedback and discussion posts."""
+    """Return what no disk may contain: the submission, its file name, feedback and messages."""
     feedback = [text[:30] for _, text in (*grading_steps.GRADES.values(), grading_steps.REGRADED)]
     private = (
         tutor_steps.QUESTION,

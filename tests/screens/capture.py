@@ -167,7 +167,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     await capture_tutor(
         camera, window, Route("ask", first.course, page.row.content.title, due.assignment), material.material
     )
-    await camera.capture_page("discussions-empty", window, Route("questions"))
+    await camera.capture_page("messages-empty", window, Route("questions"))
     questions = current_page(window)
     own_threads = (
         sample_conversations.card(state=ThreadState.ANSWERED, unread=1),
@@ -183,7 +183,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     questions.tasks.cancel()
     questions.show_thread(sample_conversations.thread(own_threads[0], answered=True))
     await wait_for_layout()
-    camera.capture("discussions", window)
+    camera.capture("messages", window)
     questions.tabs.setCurrentIndex(1)
     questions._on_answer(sample_conversations.class_answer(new=False))
     await wait_for_layout()
@@ -269,9 +269,9 @@ async def capture_tutor(camera: Camera, window: AppWindow, route: Route, materia
 
 
 async def capture_staff_messages(camera: Camera, window: AppWindow, course: int, title: str) -> None:
-    """Capture the instructor's discussions and tutor settings."""
+    """Capture the instructor's messages and tutor settings."""
     assert window.shell is not None
-    await camera.capture_page("staff-discussions-empty", window, Route("staff_questions"))
+    await camera.capture_page("staff-messages-empty", window, Route("staff_questions"))
     page = current_page(window)
     cards = (
         sample_conversations.card(text=sample_conversations.LONG_QUESTION),
@@ -286,12 +286,12 @@ async def capture_staff_messages(camera: Camera, window: AppWindow, course: int,
     page.reply.text.setPlainText("Yes. Say which of the two your search finds.")
     page.reply.add_page(sample_conversations.source())
     await wait_for_layout()
-    camera.capture("staff-discussions", window)
+    camera.capture("staff-messages", window)
     page.reply.to_class.setChecked(True)
     page.reply.public_question.setText("May the list hold the same number twice?")
     page.thread_view._toggle_conversation()
     await wait_for_layout()
-    camera.capture("staff-discussions-class", window)
+    camera.capture("staff-messages-class", window)
     page.reply.text.clear()
     await camera.capture_dialog(
         "page-picker", window, PagePickerDialog(window, window.shell.context, course, lambda _: None)

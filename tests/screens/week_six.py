@@ -62,7 +62,7 @@ async def capture_student(camera: Camera, window: AppWindow) -> None:
         "quiz-review": Route("quiz_review", assignments[algorithms.SEARCHING_QUIZ], TITLE),
         "submissions": Route("my_submissions"),
         "calendar": Route("calendar"),
-        "discussions": Route("questions"),
+        "messages": Route("questions"),
     }.items():
         await camera.capture_page(name, window, route)
 
@@ -82,7 +82,7 @@ async def capture_instructor(camera: Camera, window: AppWindow) -> None:
         "submission-list": Route("coursework", halves, TITLE),
         "grading": Route("grading", halves, TITLE),
         "grading-python": Route("grading", assignments[algorithms.SEARCH.title], TITLE),
-        "staff-discussions": Route("staff_questions"),
+        "staff-messages": Route("staff_questions"),
         "quiz-results": Route("coursework", assignments[algorithms.SEARCHING_QUIZ], TITLE),
     }.items():
         await camera.capture_page(name, window, route)

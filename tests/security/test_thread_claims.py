@@ -1,4 +1,4 @@
-"""Tests of the threat model's claims about discussions and tutor conversations.
+"""Tests of the threat model's claims about messages and tutor conversations.
 
 Each scenario also runs with its defence disabled, where it must fail.
 """
@@ -46,7 +46,7 @@ def _close_replicas() -> Iterator[None]:
 
 
 class ThreadFixture(CourseFixture):
-    """Adds builders for discussion and tutor commands. Each returns the command and its encrypted item."""
+    """Adds builders for message and tutor commands. Each returns the command and its encrypted item."""
 
     def exchange(self, student: Author, fields: bytes) -> tuple[TutorExchange, EncryptedFixture]:
         item = self.encrypt(student, EXCHANGE, self.course, 0, fields, self.course_key, student.number)

@@ -1,4 +1,4 @@
-"""Sample tutor conversations and discussion threads that cover every state the UI can show."""
+"""Sample tutor conversations and message threads that cover every state the UI can show."""
 
 from __future__ import annotations
 

@@ -21,7 +21,7 @@ from lms_desktop.school.tutor.tutor import TutorExchange
 
 SUBMISSION_KINDS = (Submission.KIND, ReceiptClaim.KIND)
 FEEDBACK_KINDS = (GradeDraft.KIND, GradeCorrect.KIND, GradeFile.KIND)
-DISCUSSION_KINDS = (ThreadCreate.KIND, StaffThreadCreate.KIND, ThreadPost.KIND)
+MESSAGE_KINDS = (ThreadCreate.KIND, StaffThreadCreate.KIND, ThreadPost.KIND)
 TUTOR_KINDS = (TutorExchange.KIND,)
 
 
@@ -48,7 +48,7 @@ class PersonalContent:
         """One translated line per non-empty category of `own`, such as "3 tutor questions"."""
         submissions, feedback, posts, tutor = (
             sum(self.kinds[kind] for kind in group)
-            for group in (SUBMISSION_KINDS, FEEDBACK_KINDS, DISCUSSION_KINDS, TUTOR_KINDS)
+            for group in (SUBMISSION_KINDS, FEEDBACK_KINDS, MESSAGE_KINDS, TUTOR_KINDS)
         )
         other = self.kinds.total() - submissions - feedback - posts - tutor
         counts = (
@@ -57,7 +57,7 @@ class PersonalContent:
                 ngettext("{n} submission and its files", "{n} submissions and their files", submissions),
             ),
             (feedback, ngettext("{n} grade or feedback file", "{n} grades and feedback files", feedback)),
-            (posts, ngettext("{n} discussion post", "{n} discussion posts", posts)),
+            (posts, ngettext("{n} private message", "{n} private messages", posts)),
             (tutor, ngettext("{n} tutor question", "{n} tutor questions", tutor)),
             (other, ngettext("{n} other course record", "{n} other course records", other)),
         )

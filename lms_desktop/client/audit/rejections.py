@@ -59,7 +59,7 @@ _HEADINGS: Final = {
     UnsentWorkReport.KIND: N_("Your submission was rejected: “{title}”"),
     ThreadCreate.KIND: N_("Your question was rejected: “{title}”"),
     StaffThreadCreate.KIND: N_("Your message to a student was rejected: “{title}”"),
-    ThreadPost.KIND: N_("Your reply in a discussion was rejected"),
+    ThreadPost.KIND: N_("Your reply to a message was rejected"),
     OwnRecordSave.KIND: N_("Your saved work or request was rejected: “{title}”"),
     GradeDraft.KIND: N_("Your grading was rejected: “{title}”"),
     GradeCorrect.KIND: N_("Your grading was rejected: “{title}”"),

@@ -133,6 +133,6 @@ def build_source(
 
 
 def to_citation(source: Source) -> Citation:
-    """Convert a source to a citation for a discussion post, truncating its quote if necessary."""
+    """Convert a source to a citation for a message, truncating its quote if necessary."""
     quote = source.quote[: limits.MAX_QUOTE_LENGTH].strip()
     return Citation(source.document, source.page, quote, source.file, source.start_ms)

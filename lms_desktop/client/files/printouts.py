@@ -73,7 +73,7 @@ class TranscriptEntry:
 
 @dataclass(frozen=True, slots=True)
 class Transcript:
-    """A tutor conversation or discussion thread, formatted for export. `lines` holds (label, value) pairs."""
+    """A tutor conversation or message thread, formatted for export. `lines` holds (label, value) pairs."""
 
     heading: str
     lines: tuple[tuple[str, str], ...]

@@ -1,4 +1,4 @@
-"""Students' reports of problems with practice questions. Each is a private discussion with the staff."""
+"""Students' reports of problems with practice questions. Each is a private thread with the staff."""
 
 from typing import Final
 

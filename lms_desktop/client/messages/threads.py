@@ -1,4 +1,4 @@
-"""Discussions between a student and course staff, and answers published to the whole class.
+"""Messages between a student and course staff, and answers published to the whole class.
 
 Questions and replies are encrypted for the student and the staff, with context types `question` and `post`.
 The plaintext is [text, [[document, page, quote], ...]].
@@ -74,7 +74,7 @@ _STOP_WORDS = frozenset(
 
 
 class ThreadSummary(ThreadRow, kw_only=True):
-    """A discussion thread as shown in a list.
+    """A message thread as shown in a list.
 
     Attributes:
         text: The start of the question, up to `PREVIEW_CHARS` characters.

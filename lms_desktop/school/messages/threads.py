@@ -1,4 +1,4 @@
-"""Discussions: private threads between a student and the staff, and answers for the whole class.
+"""Messages: private threads between a student and the staff, and answers for the whole class.
 
 A thread belongs to one ``student``, and is identified by the ID of its opening ``question``, whose ``author``
 is that student or one of their staff. The ``waiting`` column holds the time since which the student has
@@ -78,7 +78,7 @@ class Citation(Record):
 
 
 class ThreadCreate(Command):
-    """Start a discussion thread with a question to the course staff (students).
+    """Start a message thread with a question to the course staff (students).
 
     Attributes:
         conversation: The stored tutor conversation that led to the question, if any.
@@ -239,8 +239,8 @@ def _validate_recipients(db: Database, course: int, student: int, content: Encry
 @rule(
     ThreadCreate,
     200,
-    N_("{who} tried to start a discussion."),
-    N_("{who} started a discussion in “{course}”."),
+    N_("{who} tried to send a message to course staff."),
+    N_("{who} sent a message to the staff of “{course}”."),
     erase=erase_items,
 )
 def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContext) -> RuleResult:
@@ -317,9 +317,9 @@ def _add_thread(
 @rule(
     ThreadPost,
     201,
-    N_("{who} tried to post in a discussion."),
-    N_("{who} posted a follow-up in a discussion in “{course}”."),
-    N_("{who} replied to a discussion in “{course}”."),
+    N_("{who} tried to reply to a message."),
+    N_("{who} replied to the staff of “{course}”."),
+    N_("{who} replied to a student in “{course}”."),
     erase=erase_items,
 )
 def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -> RuleResult:
@@ -380,9 +380,9 @@ def _mark_answered(db: Database, question: int) -> None:
 @rule(
     ThreadResolve,
     202,
-    N_("{who} tried to resolve a discussion."),
-    N_("{who} reopened a discussion in “{course}”."),
-    N_("{who} resolved a discussion in “{course}”."),
+    N_("{who} tried to resolve a message thread."),
+    N_("{who} reopened a message thread in “{course}”."),
+    N_("{who} resolved a message thread in “{course}”."),
 )
 def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandContext) -> RuleResult:
     """Set the flag only, so that reopening restores the thread's previous state."""
@@ -533,7 +533,7 @@ def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> 
 
 
 class ThreadState(IntEnum):
-    """The status of a discussion thread."""
+    """The status of a message thread."""
 
     UNANSWERED = 0
     ANSWERED = 1
@@ -542,7 +542,7 @@ class ThreadState(IntEnum):
 
 
 class ThreadRow(EncryptedRow):
-    """A discussion thread with its encrypted opening message.
+    """A message thread with its encrypted opening message.
 
     Attributes:
         question: The thread's ID.
@@ -616,7 +616,10 @@ class ClassAnswerRow(Row):
 
 
 class DiscussionCountsRow(Row):
-    """A person's badge counts: unanswered threads in courses they teach, and their unread replies."""
+    """A person's badge counts: unanswered threads in courses they teach, and their unread messages.
+
+    This name and `get_discussion_counts` are part of the format of 0.1.0, which called messages discussions.
+    """
 
     unanswered: int
     unread: int

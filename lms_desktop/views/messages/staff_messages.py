@@ -1,4 +1,4 @@
-"""The staff Discussions page: students' questions, longest-waiting first, and a reply form."""
+"""The staff Messages page: students' questions, longest-waiting first, and a reply form."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class StaffMessagesPage(ThreadPage):
     )
 
     def __init__(self, context: PageContext, route: Route) -> None:
-        placeholder = EmptyState("question", _("Select a message"), _("The discussion will appear here."))
+        placeholder = EmptyState("question", _("Select a message"), _("The thread will appear here."))
         super().__init__(context, "staff_questions", placeholder, staff=True)
         self._requested: int | None = route.item
         self._summaries: tuple[ThreadSummary, ...] = ()

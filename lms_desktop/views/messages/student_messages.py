@@ -1,4 +1,4 @@
-"""The student Discussions page: their own threads and the answers published to their classes."""
+"""The student Messages page: their own threads and the answers published to their classes."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class StudentMessagesPage(ThreadPage):
     shortcut_help = (("Enter", N_("Open the message")), ("Esc", N_("Close the cited page")))
 
     def __init__(self, context: PageContext, route: Route) -> None:
-        placeholder = EmptyState("question", _("Select a message"), _("The discussion will appear here."))
+        placeholder = EmptyState("question", _("Select a message"), _("The thread will appear here."))
         super().__init__(context, "questions", placeholder, staff=False)
         self._requested: int | None = route.item
         zone = context.zone

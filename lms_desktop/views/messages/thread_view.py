@@ -1,4 +1,4 @@
-"""The view of a discussion thread, and the base class of both Discussions pages."""
+"""The view of a message thread, and the base class of both Messages pages."""
 
 from __future__ import annotations
 
@@ -281,7 +281,7 @@ MAX_THREAD_WIDTH = 760  # pixels; the list takes the rest
 
 
 class ThreadPage(Page):
-    """Base class of the Discussions pages. Subclasses build the list and pass it to `create_splitter`."""
+    """Base class of the Messages pages. Subclasses build the list and pass it to `create_splitter`."""
 
     reload_on = Changes.MESSAGES | Changes.COURSES
 

@@ -64,9 +64,7 @@ class PaletteDialog(Dialog):
         self._navigate = navigate
         self._entries: tuple[api.IndexedEntry, ...] = ()
         self.field = named(QLineEdit(), "palette.query", _("Search"))
-        self.field.setPlaceholderText(
-            _("Courses, assignments, materials, announcements, discussions, people")
-        )
+        self.field.setPlaceholderText(_("Courses, assignments, materials, announcements, messages, people"))
         self.field.setMaxLength(api.MAX_QUERY_CHARS)
         self.field.textChanged.connect(self._update_results)
         self.field.installEventFilter(self)

@@ -80,4 +80,4 @@ class TellInstructorDialog(Dialog):
                 hint=_("This computer keeps trying. If you need help now, go to an adult."),
             )
         else:
-            self.messages.success(_("Message sent. Replies appear under Discussions."))
+            self.messages.success(_("Message sent. Replies appear under Messages."))

@@ -390,7 +390,7 @@ async def send_message(app: App, *, course: str, assignment: str, text: str) -> 
         await app.session(), course=int(course), assignment=int(assignment) or None, text=text
     )
     await app.save_autosave(f"message/{course}/{assignment}", "")
-    message = _("Message sent. Replies appear under Discussions on school computers.")
+    message = _("Message sent. Replies appear under Messages on school computers.")
     if sent.is_pending:
         message = _("Your message will be delivered later. If you need help now, go to an adult.")
     return Effect(message, go=link("tutor", course, assignment))

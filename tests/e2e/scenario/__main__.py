@@ -5,7 +5,7 @@
 `--program` runs nodes, file checks and subcommands from an installed or frozen build instead of the source
 tree. Users act through each node's local connection.
 
-Step 7, the power failure, runs last so that it also covers discussions and tutor conversations.
+Step 7, the power failure, runs last so that it also covers messages and tutor conversations.
 """
 
 import argparse

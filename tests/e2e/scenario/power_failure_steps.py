@@ -39,7 +39,7 @@ async def kill_all(scenario: ScenarioState) -> None:
     after = (await (await scenario.leader()).status()).leader
     scenario.report.leaders.append({"before": before, "after": after})
     await _check_records(scenario)
-    await _check_discussion(scenario)
+    await _check_messages(scenario)
     await _check_receipts(scenario)
     await _check_convergence(scenario)
     await _check_files(scenario)
@@ -63,7 +63,7 @@ async def _check_records(scenario: ScenarioState) -> None:
     expect(same, "A stored submission differs from the submitted file.")
 
 
-async def _check_discussion(scenario: ScenarioState) -> None:
+async def _check_messages(scenario: ScenarioState) -> None:
     """Check the question, its reply and the attached tutor conversation."""
     thread = await threads.load_thread(scenario.sessions[MIA], question=scenario.question)
     texts = [post.text for post in thread.posts]

@@ -167,7 +167,7 @@ def test_submission_history_is_listed_and_exported(classroom: Classroom, tmp_pat
     asyncio.run(run())
 
 
-def test_search_finds_discussions_only_for_those_who_can_decrypt_them(classroom: Classroom) -> None:
+def test_search_finds_messages_only_for_those_who_can_decrypt_them(classroom: Classroom) -> None:
     async def run() -> None:
         student, other = classroom.students
         await threads.ask_instructor(

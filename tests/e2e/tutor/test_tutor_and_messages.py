@@ -1,4 +1,4 @@
-"""The tutor and discussions on real nodes: local answers, GPU host failure and loss of quorum."""
+"""The tutor and messages on real nodes: local answers, GPU host failure and loss of quorum."""
 
 import asyncio
 import contextlib
@@ -229,9 +229,7 @@ def test_tutor_answers_without_quorum_and_queues_the_exchange(classroom: Classro
     asyncio.run(run())
 
 
-def test_discussion_is_private_to_staff_and_tracks_unread_replies(
-    classroom: Classroom, tmp_path: Path
-) -> None:
+def test_thread_is_private_to_staff_and_tracks_unread_replies(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         staff, (student, other) = classroom.instructor, classroom.students
         name = tutor.new_conversation_id()

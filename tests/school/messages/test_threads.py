@@ -1,4 +1,4 @@
-"""Discussion threads: states, permissions, limits and unread counts."""
+"""Message threads: states, permissions, limits and unread counts."""
 
 import pytest
 from msgspec.structs import replace
@@ -66,7 +66,7 @@ def test_new_thread_is_unanswered(classroom: Classroom) -> None:
     (other,) = threads.get_discussion_counts(world.db, classroom.other_instructor)
     assert other.unanswered == 0
     (event,) = world.audit(1)
-    assert event.message == "Ann Lee started a discussion in “History”."
+    assert event.message == "Ann Lee sent a message to the staff of “History”."
 
 
 def test_thread_requires_enrolment_valid_references_and_current_keys(classroom: Classroom) -> None:
@@ -173,7 +173,7 @@ def test_thread_can_be_resolved_without_a_reply_and_reopened(classroom: Classroo
     created_at = world.now
     world.accept(classroom.instructor, ThreadResolve(question, True))
     (event,) = world.audit(1)
-    assert event.message == "Tess Teacher resolved a discussion in “History”."
+    assert event.message == "Tess Teacher resolved a message thread in “History”."
     assert _state(classroom, question) == (ThreadState.RESOLVED, None)
     assert threads.list_unanswered_counts(world.db, classroom.instructor) == []
     world.accept(classroom.instructor, ThreadResolve(question, False))

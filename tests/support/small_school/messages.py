@@ -22,7 +22,7 @@ CLASS_ANSWER = "Yes. Scan or photograph it so that every number is legible, and 
 
 
 async def seed_messages(instructor: Session, students: list[Session], course: int, assignment: int) -> None:
-    """Create one tutor conversation and three discussion threads, one of them unanswered."""
+    """Create one tutor conversation and three message threads, one of them unanswered."""
     mia, yusuf, zofia = students[:3]
     private_thread = await threads.ask_instructor(
         yusuf, course=course, assignment=assignment, text=PRIVATE_QUESTION

@@ -112,7 +112,7 @@ class Story:
         await self._pair_devices()
         await self._submit_essays()
         await self._grade_essays()
-        await self._discuss()
+        await self._send_messages()
         await self._ask_tutor()
 
     async def second_term(self) -> None:
@@ -310,7 +310,7 @@ class Story:
         typo = await comment_bank.save_comment(staff, course=here, text="Typo")
         await comment_bank.delete_comment(staff, course=here, comment=typo.record_id)
 
-    async def _discuss(self) -> None:
+    async def _send_messages(self) -> None:
         staff = self.staff
         thread = self.ids["thread"] = (
             await threads.ask_instructor(self.mia, course=self.course, text="By hand?")

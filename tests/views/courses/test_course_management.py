@@ -257,7 +257,7 @@ def test_instructor_reinvites_student_from_course_page(omar: Actor) -> None:
     assert next(row for row in rows if row.username == "yusuf").invitation is not None
 
 
-def test_teaching_administrator_sees_discussions_and_assignments(omar: Actor, open_app) -> None:
+def test_teaching_administrator_sees_messages_and_assignments(omar: Actor, open_app) -> None:
     ines: Actor = open_app("A").sign_in("ines")
     questions = ines.window.shell.sidebar._items["staff_questions", 0]
     assert questions.isHidden()
@@ -267,9 +267,7 @@ def test_teaching_administrator_sees_discussions_and_assignments(omar: Actor, op
     mia: Actor = open_app("B").sign_in("mia")
     mia.wait_for_text("Essay & notes")  # Wait for the course to replicate.
     mia.run(ask_instructor(mia.window.session, course=course, text="May I hand in late?"))
-    ines.wait_until(
-        lambda: questions.isVisible() and questions.accessibleName() == "Discussions, 1 unanswered"
-    )
+    ines.wait_until(lambda: questions.isVisible() and questions.accessibleName() == "Messages, 1 unanswered")
     ines.wait_until(lambda: InboxKind.QUESTION in {item.kind for item in ines.window.shell.inbox})
     ines.wait_for_text("May I hand in late?")
     ines.wait_for_text("Essay & notes")

@@ -1,4 +1,4 @@
-"""Discussions in the UI: asking, replying privately or to the class, reading and resolving."""
+"""Messages in the UI: asking, replying privately or to the class, reading and resolving."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -57,7 +57,7 @@ def current_thread_id(view: ThreadView) -> int | None:
 
 
 def navigate(actor: Actor, name: str, item: int | None = None) -> None:
-    actor.window.shell.navigate(Route(name, 0, "Discussions", item))
+    actor.window.shell.navigate(Route(name, 0, "Messages", item))
     actor.settle()
 
 
