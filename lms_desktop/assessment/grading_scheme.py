@@ -15,6 +15,9 @@ MAX_SCALE_STEPS: Final = 30
 MAX_ITEM_RULES: Final = 1_000
 MAX_LABEL_LENGTH: Final = 60
 MAX_HOLIDAYS: Final = 100
+MAX_TERM_WEIGHTS: Final = 500
+NO_TERM: Final = 0
+"""The `GradeItemRule.term` of an item that staff have left out of every term."""
 
 Percent = Annotated[int, Meta(ge=0, le=HUNDRED_PERCENT)]
 Label = Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
@@ -39,11 +42,20 @@ class GradeItemRule(Record):
         item: An assignment's stable ID, or the slot of a manual column or quiz draft.
         category: An index into the scheme's categories, or None if the item does not count.
         extra_credit: It adds to the points earned but not to the points possible.
+        term: The ID of the term that staff chose for it, or `NO_TERM`. If None, its due date decides.
     """
 
     item: Number
     category: Count | None = 0
     extra_credit: bool = False
+    term: Annotated[Count | None, Since(2)] = None
+
+
+class TermWeight(Record):
+    """The relative weight of a term's total in the year's."""
+
+    term: Number
+    weight: Percent
 
 
 class Holiday(Record):
@@ -100,6 +112,8 @@ class GradingScheme(Record):
         weighted: Average the categories by weight. Weights are relative, so they need not sum to 100%.
         rules: An item without a rule counts in the first category.
         missing_as_zero: Overdue work with neither a submission nor a grade scores 0.
+        weighted_by_term: The year's total is the mean of the term totals by `term_weights`, in which a term
+            without a weight counts for nothing. Otherwise terms do not affect it.
     """
 
     categories: Annotated[tuple[GradeCategory, ...], Meta(min_length=1, max_length=MAX_CATEGORIES)] = (
@@ -110,6 +124,8 @@ class GradingScheme(Record):
     late: LatePolicy = LatePolicy()
     missing_as_zero: bool = False
     scale: Annotated[tuple[ScaleStep, ...], Meta(max_length=MAX_SCALE_STEPS)] = ()
+    weighted_by_term: Annotated[bool, Since(2)] = False
+    term_weights: Annotated[tuple[TermWeight, ...], Meta(max_length=MAX_TERM_WEIGHTS), Since(2)] = ()
 
     def __post_init__(self) -> None:
         if any((rule.category or 0) >= len(self.categories) for rule in self.rules):
@@ -123,6 +139,15 @@ class GradingScheme(Record):
     def with_rule(self, rule: GradeItemRule) -> "GradingScheme":
         """Return the scheme with one item's rule added or replaced."""
         return replace(self, rules=(*(other for other in self.rules if other.item != rule.item), rule))
+
+    def term_weight(self, term: int) -> int | None:
+        """Return a term's weight, or None if it has not been given one."""
+        return next((entry.weight for entry in self.term_weights if entry.term == term), None)
+
+    def without_terms(self) -> "GradingScheme":
+        """Return the scheme without anything that depends on one school's terms."""
+        rules = tuple(replace(rule, term=None) for rule in self.rules)
+        return replace(self, rules=rules, weighted_by_term=False, term_weights=())
 
     def scale_label(self, percent: int | None) -> str:
         """Return the highest grade on the scale that `percent` reaches, or "" if there is none."""

@@ -10,7 +10,7 @@ from lms_desktop.school.courses.overrides import Override, OverrideRow, list_ove
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.rules import active_rules_version
 from lms_desktop.wire import decode, encode, required_version
-from tests.school.world import PERMIT_SECRET, World, make_override
+from tests.school.world import PERMIT_SECRET, ZONE, World, make_override
 
 
 def plaintext_override(assignment: int, student: int, replaces: int | None = None, **fields: Any) -> Override:
@@ -31,6 +31,7 @@ class FakeSession:
     """
 
     def __init__(self, world: World, person: int, role: Role = Role.INSTRUCTOR) -> None:
+        self.zone = ZONE
         self.person = SimpleNamespace(number=person, role=role, key=1)
         self.queries: list[str] = []
         self.decrypted_count = 0

@@ -1,8 +1,9 @@
-"""Copy a course to a new term, with its materials, assignments, drafts, tutor settings and comment bank.
+"""Copy a course to later dates, with its materials, assignments, drafts, tutor settings and comment bank.
 
 The copy has no students, and its creator is its instructor. Drafts stay drafts, solutions become drafts
-again, and items published during the term are scheduled for the same point in the new one. Dates shift by
-whole days in their own time zone, across daylight saving changes. The old term's holidays are dropped.
+again, and items published while the course ran are scheduled for the same point in the copy. Dates shift by
+whole days in their own time zone, across daylight saving changes. Past holidays are dropped. Terms that
+staff chose for items, and the terms' weights, move with the dates.
 """
 
 import dataclasses
@@ -22,6 +23,7 @@ from lms_desktop.client.courses.dates import shift_by_days, shift_dates
 from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
+from lms_desktop.client.courses.terms import load_terms, shift_scheme_terms
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -50,6 +52,7 @@ from lms_desktop.school.courses.plan import PlanEntryRow, list_plan_entries
 from lms_desktop.school.courses.sections import SectionRow, list_sections
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RecordContent, get_stable_id, list_records
@@ -62,7 +65,7 @@ SETUP_WINDOW_MS = 24 * 3_600_000
 
 @dataclass(frozen=True, slots=True)
 class CopiedAssignment:
-    """An assignment with its dates shifted to the new term.
+    """An assignment with its dates shifted.
 
     Attributes:
         is_dst_adjusted: The due time fell in a daylight saving gap and was moved forward.
@@ -147,36 +150,38 @@ async def preview_copy(
     tutor_settings = await session.query(list_stored_tutor_settings, course)
     now = await session.now_ms()
 
-    term = _NewTerm(
+    dates = _NewDates(
         days=days,
         zone=session.zone,
         now=now,
+        terms=await load_terms(session),
         old_start=min([now, *(row.published for row in materials), *(row.published for row in assignments)]),
         setup_ms=setup_ms,
         published=_publication_times(entries, sections, materials, assignments),
         places={entry.record: Placement(entry.plan_id) for entry in entries if entry.record},
     )
-    copied_assignments = term.copy_assignments(assignments, drafts)
+    copied_assignments = dates.copy_assignments(assignments, drafts)
     return CopyPreview(
         source=course,
         days=days,
         content=original.content,
-        contents=term.copy_contents(sections, materials, drafts),
+        contents=dates.copy_contents(sections, materials, drafts),
         assignments=copied_assignments,
         tutor={row.assignment: row for row in tutor_settings},
         unreadable_comments=len({row.item for row in comment_rows} - {record.row.item for record in records}),
-        records=term.copy_records(records, copied_assignments),
+        records=dates.copy_records(records, copied_assignments),
         order=_copied_order(entries, records),
     )
 
 
 @dataclass(frozen=True, slots=True)
-class _NewTerm:
+class _NewDates:
     """Decides the dates and visibility of each copy. Times are Unix ms, and the maps are by current ID."""
 
     days: int
     zone: str
     now: int
+    terms: Sequence[SchoolTerm]
     old_start: int
     setup_ms: int | None
     published: dict[int, int]
@@ -219,7 +224,8 @@ class _NewTerm:
         start = min([self._shift_time(self.old_start), *filter(None, due_dates)])
         first_day = to_local(start, self.zone).date()
         return tuple(
-            LoadedRecord(record.row, _drop_holidays(record.content, first_day)) for record in records
+            LoadedRecord(record.row, self._shift_terms(_drop_holidays(record.content, first_day)))
+            for record in records
         )
 
     def _copy_published(self, content: Content, number: int) -> ItemCopy:
@@ -239,7 +245,7 @@ class _NewTerm:
         )
 
     def _reschedule(self, time: int | None) -> int | None:
-        """Return the same point in the new term, unless that has passed."""
+        """Return the same point in the copy, unless that has passed."""
         if time is None:
             return None
         shifted = self._shift_time(time)
@@ -255,6 +261,11 @@ class _NewTerm:
         _due, is_dst_adjusted = shift_by_days(original.due, self.days, original.zone)
         item = dataclasses.replace(item, content=shifted)
         return CopiedAssignment(item, original.due, is_dst_adjusted, number, stable_id)
+
+    def _shift_terms(self, content: RecordContent) -> RecordContent:
+        if not isinstance(content, CourseScheme):
+            return content
+        return replace(content, scheme=shift_scheme_terms(content.scheme, self.terms, self.days))
 
     def _shift_quiz(self, content: RecordContent) -> RecordContent:
         if not isinstance(content, QuizDraft):

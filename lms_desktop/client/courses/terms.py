@@ -1,9 +1,12 @@
-"""Loads and edits the school's terms."""
+"""Loads and edits the school's terms, and finds the terms of copied work."""
 
 import secrets
 from collections.abc import Sequence
 from datetime import date
 
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import NO_TERM, GradingScheme, TermWeight
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
@@ -14,8 +17,6 @@ from lms_desktop.school.limits import MAX_NUMBER
 
 async def load_terms(session: Session, *, deleted: bool = False) -> list[SchoolTerm]:
     """Return the terms of all school years in date order, and with `deleted` also the deleted ones."""
-    if not session.supports(TermsSave):
-        return []
     return [term for term in await session.query(list_terms) if deleted or not term.deleted]
 
 
@@ -75,3 +76,27 @@ def _check_together(terms: list[SchoolTerm]) -> None:
             raise InvalidInputError(
                 _("Two terms are called {term}.").format(term=name), hint=_("Rename one of them.")
             )
+
+
+def shift_term(terms: Sequence[SchoolTerm], chosen: int | None, days: int) -> int | None:
+    """Return the `GradeItemRule.term` for a copy whose dates are `days` later.
+
+    The chosen term becomes the one that contains its middle day after the shift. If there is none, nothing is
+    chosen for the copy.
+    """
+    if chosen == NO_TERM:
+        return NO_TERM
+    old = next((term for term in terms if term.id == chosen), None)
+    if old is None:
+        return None
+    middle = (old.first + old.last) // 2 + days
+    return next((term.id for term in terms if term.first <= middle <= term.last), None)
+
+
+def shift_scheme_terms(scheme: GradingScheme, terms: Sequence[SchoolTerm], days: int) -> GradingScheme:
+    """Apply `shift_term` to a scheme. The weights are kept only if each one gets a term of its own."""
+    rules = tuple(replace(rule, term=shift_term(terms, rule.term, days)) for rule in scheme.rules)
+    old = {term.id: weight for term in terms if (weight := scheme.term_weight(term.id)) is not None}
+    new = {shift_term(terms, term, days): weight for term, weight in old.items()}
+    weights = tuple(TermWeight(term, weight) for term, weight in new.items() if term)
+    return replace(scheme, rules=rules, term_weights=weights if len(weights) == len(old) else ())

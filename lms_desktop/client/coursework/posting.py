@@ -21,11 +21,13 @@ from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, match_placement
 from lms_desktop.client.courses.plan import AnyDraft, load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.terms import load_terms, shift_term
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_input_error
 from lms_desktop.client.gradebook.explanation import category_name
+from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.publishing import require_quiz_drafts
@@ -286,14 +288,16 @@ async def _add_details(session: Session, source: Coursework, copy: Coursework, o
         for setting in await session.query(list_stored_tutor_settings, source.course):
             if setting.assignment == source.record:
                 await copier.add_tutor_setting(setting, copy.record, offset)
-    return await _copy_rule(session, source, copy)
+    return await _copy_rule(session, source, copy, offset)
 
 
-async def _copy_rule(session: Session, source: Coursework, copy: Coursework) -> str:
+async def _copy_rule(session: Session, source: Coursework, copy: Coursework, offset: timedelta) -> str:
     """Make the copy count in the category of the same name. If there is none, return a note."""
     ours = await load_scheme(session, source.course)
     theirs = await load_scheme(session, copy.course)
     rule = replace(ours.rule_for(source.stable_id), item=copy.stable_id)
+    if rule.term:
+        rule = replace(rule, term=await _find_posted_term(session, copy.course, rule.term, offset))
     note = ""
     if rule.category is not None:
         name = category_name(ours.categories[rule.category])
@@ -308,6 +312,13 @@ async def _copy_rule(session: Session, source: Coursework, copy: Coursework) -> 
     if rule != theirs.rule_for(copy.stable_id):
         await save_item_rule(session, copy.course, rule)
     return note
+
+
+async def _find_posted_term(session: Session, course: int, chosen: int, offset: timedelta) -> int | None:
+    """Return the term to choose for a copy, unless it is in a school year that the course does not have."""
+    term = shift_term(await load_terms(session), chosen, offset.days)
+    book = (await GradebookLoader.open(session, course)).book
+    return term if term in book.term_members else None
 
 
 async def _complete_category(session: Session, published: _Stored) -> None:

@@ -1,16 +1,21 @@
 """A decrypted gradebook. Points and percentages are integer hundredths."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
+from datetime import date
+from functools import cached_property
 from typing import NamedTuple
 
-from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradeItemRule, GradingScheme
+from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, NO_TERM, GradeItemRule, GradingScheme
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
+from lms_desktop.assessment.term_totals import TermTotal, weigh_terms
 from lms_desktop.assessment.totals import CourseTotal, GradeEntry, compute_total
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType, RequiredFile
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 
 MAX_OVERRIDE = 2 * HUNDRED_PERCENT
@@ -18,7 +23,7 @@ MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 
 @dataclass(frozen=True, slots=True)
 class GradeItem:
-    """A gradebook column: an assignment, a manual column or the final override.
+    """A gradebook column: an assignment, a manual column, or the override of a term's or the final total.
 
     Archived and deleted columns count for nothing, and are loaded only for previews and histories.
     """
@@ -29,6 +34,7 @@ class GradeItem:
     assignment: AssignmentRow | None = None
     scale: PointScale = UNSCALED
     archived: bool = False
+    is_term_override: bool = False
 
     @property
     def is_visible(self) -> bool:
@@ -45,7 +51,20 @@ class GradeItem:
 
     @property
     def is_override(self) -> bool:
-        return self.id == FINAL_OVERRIDE
+        return self.is_term_override or self.id == FINAL_OVERRIDE
+
+    def due_day(self, zone: str) -> date | None:
+        """Return the day on which the class's work is due, whatever extensions there are."""
+        if self.assignment is None or self.assignment.content.due == deadlines.NO_DUE_DATE:
+            return None
+        return deadlines.to_local(self.assignment.content.due, zone).date()
+
+    def find_term(self, terms: Sequence[SchoolTerm], zone: str) -> SchoolTerm | None:
+        """Return the term that staff chose or, if they chose nothing, the one in which it is due."""
+        if self.rule.term is not None:
+            return next((term for term in terms if term.id == self.rule.term), None)
+        day = self.due_day(zone)
+        return next((term for term in terms if day and term.contains(day)), None)
 
 
 class GradeMark(NamedTuple):
@@ -95,6 +114,7 @@ class GradebookLine(NamedTuple):
     Attributes:
         read: The number of materials read.
         unreadable: A grade that would count cannot be decrypted, so `total` must not be shown.
+        terms: The totals in the gradebook's terms, once the line is fully loaded.
     """
 
     student: int
@@ -106,6 +126,7 @@ class GradebookLine(NamedTuple):
     read: int = 0
     unreadable: bool = False
     former: bool = False
+    terms: tuple[TermTotal, ...] = ()
 
     @property
     def percent(self) -> int | None:
@@ -115,14 +136,17 @@ class GradebookLine(NamedTuple):
         return None if self.total is None or self.unreadable else self.total.percent
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Gradebook:
     """A course's grades.
 
     Attributes:
         scheme_record: The ID of the saved scheme, or None for the default.
-        columns: Assignments by due date, then manual columns, then the final override.
+        columns: Assignments by due date, then manual columns, an override per term, and the final override.
         include_drafts: Totals count unreleased grades.
+        terms: The terms that apply to the course, in date order.
+        zone: The school's time zone, in which the terms begin and end.
+        period: Set by `narrow_to_term`. Then `terms` is empty, and the last column is that term's override.
     """
 
     course: CourseRow
@@ -131,6 +155,9 @@ class Gradebook:
     columns: tuple[GradeItem, ...]
     lines: tuple[GradebookLine, ...]
     include_drafts: bool = False
+    terms: tuple[SchoolTerm, ...] = ()
+    zone: str = "UTC"
+    period: SchoolTerm | None = None
 
     @property
     def title(self) -> str:
@@ -138,8 +165,42 @@ class Gradebook:
 
     @property
     def items(self) -> tuple[GradeItem, ...]:
-        """The columns without the final override, in the order of a total's contributions."""
-        return self.columns[:-1]
+        """The columns without the overrides, in the order of a total's contributions."""
+        return self.columns[: -len(self.terms) - 1]
+
+    @property
+    def overrides(self) -> tuple[GradeItem, ...]:
+        """The columns that follow `items`."""
+        return self.columns[-len(self.terms) - 1 :]
+
+    @property
+    def is_weighted_by_term(self) -> bool:
+        """Whether the lines' totals are weighted means of their term totals."""
+        return self.scheme.weighted_by_term and self.period is None
+
+    @cached_property
+    def term_members(self) -> dict[int, tuple[int, ...]]:
+        """The positions in `items` of each term's items, by term ID."""
+        found = [item.find_term(self.terms, self.zone) for item in self.items]
+        return {
+            term.id: tuple(number for number, own in enumerate(found) if own is term) for term in self.terms
+        }
+
+    @property
+    def items_without_term(self) -> tuple[GradeItem, ...]:
+        """The items that would count, but are in no term until staff choose one or `NO_TERM`.
+
+        They are undated, due between terms, or were put in a term that has been deleted. It is empty if the
+        course has no terms.
+        """
+        return tuple(
+            item
+            for item in (self.items if self.terms else ())
+            if item.is_visible
+            and item.rule.category is not None
+            and item.rule.term != NO_TERM
+            and item.find_term(self.terms, self.zone) is None
+        )
 
     def can_edit(self, item: GradeItem) -> bool:
         """Return whether the user may change grades in this column."""
@@ -171,12 +232,32 @@ def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookL
         GradeEntry(item.rule, item.points, mark.points, mark.exempt, cell.missing, mark.days_late)
         for item, cell, mark in zip(book.items, cells, marks, strict=False)
     ]
+    terms = _total_terms(book, entries, marks)
+    if book.is_weighted_by_term:
+        total = weigh_terms(book.scheme, entries, terms)
+        counted = marks
+    else:
+        total = compute_total(book.scheme, entries)
+        counted = [*marks[: len(entries)], marks[-1]]
     return line._replace(
-        cells=cells,
-        total=compute_total(book.scheme, entries),
-        override=marks[-1].points,
-        unreadable=any(mark.unreadable and not mark.exempt for mark in marks),
+        cells=cells, total=total, override=marks[-1].points, unreadable=_has_unreadable(counted), terms=terms
     )
+
+
+def _total_terms(
+    book: Gradebook, entries: Sequence[GradeEntry], marks: Sequence[GradeMark]
+) -> tuple[TermTotal, ...]:
+    totals = []
+    for term, override in zip(book.terms, marks[len(entries) : -1], strict=True):
+        members = book.term_members[term.id]
+        total = compute_total(book.scheme, [entries[number] for number in members])
+        unreadable = _has_unreadable([*(marks[number] for number in members), override])
+        totals.append(TermTotal(term.id, members, total, override.points, unreadable))
+    return tuple(totals)
+
+
+def _has_unreadable(marks: Sequence[GradeMark]) -> bool:
+    return any(mark.unreadable and not mark.exempt for mark in marks)
 
 
 def _calculate_cell(scheme: GradingScheme, item: GradeItem, cell: GradebookCell, now: int) -> GradebookCell:

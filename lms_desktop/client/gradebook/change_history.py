@@ -10,6 +10,7 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import Final, NamedTuple
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides, resolve_effective
 from lms_desktop.client.courses.scheme import load_default_scheme
 from lms_desktop.client.courses.versions import list_revisions
@@ -27,12 +28,12 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.deadlines import end_of_minute
 from lms_desktop.school.gradebook.grade_transfers import OfferClosed
 from lms_desktop.school.gradebook.gradebook import (
+    MANUAL_GRADE_TYPES,
     CourseScheme,
     ManualColumn,
     ManualGrade,
     list_archivals,
     list_manual_grades,
-    manual_grade_type,
 )
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.quizzes.quizzes import list_quiz_changes
@@ -43,7 +44,6 @@ MAX_ENTRIES: Final = 300
 _SCHEME_REASONS: Final = {
     "categories": N_("Categories, weights or dropped grades changed"),
     "weighted": N_("Categories, weights or dropped grades changed"),
-    "rules": N_("Category or extra credit changed"),
     "late.per_day": N_("Late deduction changed"),
     "late.limit": N_("Late deduction changed"),
     "late.zone": N_("Clock for late days changed"),
@@ -52,6 +52,13 @@ _SCHEME_REASONS: Final = {
     "late.holidays": N_("Days without a late deduction changed"),
     "missing_as_zero": N_("Rule for missing work changed"),
     "scale": N_("Grading scale changed"),
+    "weighted_by_term": N_("Weights of the terms changed"),
+    "term_weights": N_("Weights of the terms changed"),
+}
+_RULE_REASONS: Final = {
+    "category": N_("Category or extra credit changed"),
+    "extra_credit": N_("Category or extra credit changed"),
+    "term": N_("Work moved to another term"),
 }
 _QUIZ_REASONS: Final = {
     "key": N_("Answer key corrected"),
@@ -142,14 +149,23 @@ async def _scheme_events(session: Session, course: int) -> tuple[list[_Event], i
     old = await load_default_scheme(session, course)
     for record in records:
         new = record.content.scheme
-        reasons = (
-            _(text)
-            for name, text in _SCHEME_REASONS.items()
-            if attrgetter(name)(old) != attrgetter(name)(new)
-        )
-        events.append(_Event(record.row.timestamp, _join(*dict.fromkeys(reasons)), [changes.set_scheme(old)]))
+        events.append(_Event(record.row.timestamp, _scheme_reason(old, new), [changes.set_scheme(old)]))
         old = new
     return events, records[0].row.timestamp if len(records) >= CourseScheme.POLICY.versions else 0
+
+
+def _scheme_reason(old: GradingScheme, new: GradingScheme) -> str:
+    reasons = [
+        text for name, text in _SCHEME_REASONS.items() if attrgetter(name)(old) != attrgetter(name)(new)
+    ]
+    reasons += [text for name, text in _RULE_REASONS.items() if _settings(old, name) != _settings(new, name)]
+    return _join(*map(_, dict.fromkeys(reasons)))
+
+
+def _settings(scheme: GradingScheme, name: str) -> dict[int, object]:
+    """Return one field of the items' rules, where it differs from the default."""
+    field = attrgetter(name)
+    return {rule.item: field(rule) for rule in scheme.rules if field(rule) != field(GradeItemRule(rule.item))}
 
 
 async def _column_events(session: Session, course: int) -> list[_Event]:
@@ -178,7 +194,7 @@ async def _manual_grade_events(
                 reason = _("Transferred from another course by {name}")
             undo = changes.set_mark(row.slot, student, previous.get(row.slot, GradeMark()))
             events.append(_Event(row.released_at, reason.format(name=row.author_name), [undo]))
-            (grade,) = await decrypt_records(session, [row], manual_grade_type(row.slot))
+            (grade,) = await decrypt_records(session, [row], MANUAL_GRADE_TYPES[row.type])
             previous[row.slot] = manual_mark(grade) if isinstance(grade, ManualGrade) else _unreadable(grade)
     return events
 

@@ -23,7 +23,7 @@ from lms_desktop.client.gradebook.book import (
     GradeMark,
     calculate_line,
 )
-from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.gradebook.explanation import format_percent, format_term_totals, format_total
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
@@ -82,7 +82,8 @@ def apply_edits(book: Gradebook, edits: Iterable[Edit], now: int) -> Gradebook:
 def compare(before: Gradebook, after: Gradebook) -> list[GradeChange]:
     """Return the differences between two calculated gradebooks of the same students.
 
-    A total that cannot be decrypted is listed whenever it might have changed.
+    A total that cannot be decrypted is listed whenever it might have changed. A term's total is listed if it
+    changes although no grade does.
     """
     changes = []
     for old, new in zip(before.lines, after.lines, strict=True):
@@ -94,11 +95,19 @@ def compare(before: Gradebook, after: Gradebook) -> list[GradeChange]:
             for item in after.columns
             if was.get(item.id, NO_GRADE) != now[item.id]
         ]
+        grades = grades or _term_changes(before, old, after, new)
         is_unknown = new.unreadable and _inputs(before, old) != _inputs(after, new)
         if not grades and (totals[0] != totals[1] or is_unknown):
             grades = [("", "", "")]
         changes += [GradeChange(new.student, new.name, *grade, *totals) for grade in grades]
     return changes
+
+
+def _term_changes(
+    before: Gradebook, old: GradebookLine, after: Gradebook, new: GradebookLine
+) -> list[tuple[str, str, str]]:
+    pairs = zip(format_term_totals(before, old), format_term_totals(after, new), strict=True)
+    return [(name, was, now) for (name, was), (_name, now) in pairs if was != now]
 
 
 def _inputs(book: Gradebook, line: GradebookLine) -> object:
@@ -117,7 +126,8 @@ def _total_text(book: Gradebook, line: GradebookLine) -> str:
 
 def _grade_texts(book: Gradebook, line: GradebookLine) -> dict[int, str]:
     assert line.total is not None
-    texts = {book.columns[-1].id: format_percent(line.override)}
+    texts = {term.term: format_percent(term.override) for term in line.terms}
+    texts[book.columns[-1].id] = format_percent(line.override)
     for item, cell, part in zip(book.items, line.cells, line.total.contributions, strict=False):
         mark = cell.released
         text = f"{format_points(part.earned)} / {format_points(item.points)}"
@@ -184,7 +194,7 @@ def set_scheme(scheme: GradingScheme) -> Edit:
 
     def edit(book: Gradebook) -> Gradebook:
         items = (replace(item, rule=scheme.rule_for(item.id)) for item in book.items)
-        return replace(book, scheme=scheme, columns=(*items, book.columns[-1]))
+        return replace(book, scheme=scheme, columns=(*items, *book.overrides))
 
     return edit
 

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import find_queued_override, set_exemption
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError, SignedOutError
 from lms_desktop.client.files.name_matching import PersonMatcher
@@ -63,7 +64,7 @@ def mark_text(mark: GradeMark) -> str:
 
 
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
-    """Read points, Complete, Incomplete, EX or a blank. The override takes a percentage or scale grade."""
+    """Read points, Complete, Incomplete, EX or a blank. An override takes a percentage or scale grade."""
     item = book.columns[column]
     text = text.strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
@@ -206,7 +207,8 @@ async def _save_manual_grade(session: Session, course: int, edit: CellEdit) -> N
     current = {row.slot: row for row in rows}.get(edit.item.id)
     if current is not None and current.item != edit.before.record and current.author != session.person.number:
         raise _changed_by(current.author_name)
-    content = manual_grade_type(edit.item.id)(edit.mark.points, edit.mark.exempt, edit.item.scale)
+    kind = manual_grade_type(edit.item.id, is_term=edit.item.is_term_override)
+    content = kind(edit.mark.points, edit.mark.exempt, edit.item.scale)
     replaces = current.item if current else None
     await save_record(
         session, content, course=course, student=edit.student, slot=edit.item.id, replaces=replaces
@@ -270,13 +272,14 @@ def _changed_by(name: str) -> InvalidInputError:
 
 
 async def release_manual_grades(session: Session, *, course: int, item: int) -> tuple[int, list[str]]:
-    """Release the drafts of a manual column, or the final overrides.
+    """Release the drafts of a manual column, or the overrides of a term's or the final total.
 
     Returns:
         The number released, and the names of the students who were skipped because they have no keys yet.
     """
     members = {member.person: member for member in await session.query(list_members, course, former=True)}
-    records = await load_records(session, manual_grade_type(item), course=course, slot=item)
+    is_term = any(term.id == item for term in await load_terms(session))
+    records = await load_records(session, manual_grade_type(item, is_term=is_term), course=course, slot=item)
     drafts = [
         record.row for record in records if not record.row.is_released and record.row.student in members
     ]

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from lms_desktop.assessment.grading_scheme import GradeCategory, GradingScheme, Holiday, LatePolicy
 from lms_desktop.assessment.totals import Contribution, Treatment
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.terms import describe_period, term_name
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import N_, _, ngettext
 
@@ -48,6 +49,34 @@ def format_total(scheme: GradingScheme, percent: int | None) -> str:
     return f"{format_percent(percent)} ({label})" if label else format_percent(percent)
 
 
+def format_term_totals(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]:
+    """Return (name, total) for each term of a fully loaded line."""
+    return [
+        (
+            term_name(book.terms, term),
+            _("Cannot be opened")
+            if own.unreadable and own.percent is None
+            else format_total(book.scheme, own.percent),
+        )
+        for term, own in zip(book.terms, line.terms, strict=True)
+    ]
+
+
+def summarize_term_totals(book: Gradebook, line: GradebookLine) -> str:
+    """List the terms that have a total, as in "Autumn: 80% (B) · Spring: 91% (A)"."""
+    return " · ".join(
+        _("{term}: {total}").format(term=name, total=total)
+        for (name, total), own in zip(format_term_totals(book, line), line.terms, strict=True)
+        if own.percent is not None or own.unreadable
+    )
+
+
+def total_title(book: Gradebook) -> str:
+    """Return the heading of a student's total, which names its period if the course has terms."""
+    period = describe_period(book)
+    return _("Total: {period}").format(period=period) if period else _("Course total")
+
+
 def format_holiday(holiday: Holiday) -> str:
     """Format a holiday as one ISO 8601 date, or as its first and last."""
     first = date.fromordinal(holiday.first)
@@ -71,6 +100,8 @@ def explain_items(book: Gradebook, line: GradebookLine) -> list[ExplainedItem]:
         earned = None if part.treatment in (Treatment.EXEMPT, Treatment.UNGRADED) else part.earned
         is_unassigned = cell.released.exempt and item.assignment and item.assignment.content.selected_only
         note = _("Not assigned") if is_unassigned else _note(cell, part)
+        if book.terms and item.rule.category is not None and not item.find_term(book.terms, book.zone):
+            note = " · ".join(filter(None, (note, _("Not in any term"))))
         explained.append(ExplainedItem(item, category, _ratio(earned, item.points), note))
     return explained
 
@@ -103,8 +134,42 @@ def explain_total(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]
     assert total is not None
     if line.unreadable:
         return [(_("Total"), _("Some grades cannot be opened. Ask an instructor to restore access."))]
+    explain = _explain_terms if book.is_weighted_by_term else _explain_categories
+    steps, formula = explain(book, line)
+    value = f"{formula} = {format_total(scheme, total.percent)}"
+    if total.percent is None:
+        value = _("No term counts yet") if book.is_weighted_by_term else _("No released grades yet")
+    steps.append((_("Calculated total"), value))
+    if line.override is not None:
+        name = (
+            _("Term grade set by the instructor") if book.period else _("Final grade set by the instructor")
+        )
+        steps.append((name, format_total(scheme, line.override)))
+    return steps if book.is_weighted_by_term else steps + format_term_totals(book, line)
+
+
+def _explain_terms(book: Gradebook, line: GradebookLine) -> tuple[list[tuple[str, str]], str]:
+    """Return a step per term, and the formula of their weighted mean."""
     steps = []
-    terms = []
+    products = []
+    whole = 0
+    for (name, text), own in zip(format_term_totals(book, line), line.terms, strict=True):
+        weight = book.scheme.term_weight(own.term) or 0
+        title = _("{term} (weight {weight})").format(term=name, weight=format_percent(weight))
+        steps.append((title, _("Not counted yet") if own.percent is None else text))
+        if weight and own.percent is not None:
+            products.append(f"{format_percent(own.percent)} × {format_points(weight)}")
+            whole += weight
+    return steps, f"({' + '.join(products)}) / {format_points(whole)}"
+
+
+def _explain_categories(book: Gradebook, line: GradebookLine) -> tuple[list[tuple[str, str]], str]:
+    """Return a step per category, and the formula that combines them."""
+    total = line.total
+    scheme = book.scheme
+    assert total is not None
+    steps = []
+    products = []
     for category, result in zip(scheme.categories, total.categories, strict=True):
         name = category_name(category)
         value = _ratio(result.earned, result.possible)
@@ -115,18 +180,15 @@ def explain_total(book: Gradebook, line: GradebookLine) -> list[tuple[str, str]]
             value = f"{value} = {format_percent(result.percent)}" if result.possible else _("Not counted yet")
         steps.append((name, value))
         if result.share:
-            terms.append(f"{format_percent(result.percent)} × {format_percent(result.share)}")
-    formula = " + ".join(terms) if scheme.weighted else _ratio(total.earned, total.possible)
-    value = f"{formula} = {format_total(scheme, total.percent)}"
-    steps.append((_("Calculated total"), _("No released grades yet") if total.percent is None else value))
-    if line.override is not None:
-        steps.append((_("Final grade set by the instructor"), format_total(scheme, line.override)))
-    return steps
+            products.append(f"{format_percent(result.percent)} × {format_percent(result.share)}")
+    return steps, " + ".join(products) if scheme.weighted else _ratio(total.earned, total.possible)
 
 
 def explain_scheme(scheme: GradingScheme) -> str:
     """Describe a scheme's rules in a paragraph."""
     sentences = [_("Only released grades count.")]
+    if scheme.weighted_by_term:
+        sentences.append(_("Each term is totalled separately, and the year is their weighted mean."))
     if scheme.weighted:
         sentences.append(_("The weights of the categories that have grades are scaled to 100%."))
     for category in scheme.categories:

@@ -14,6 +14,7 @@ from decimal import Decimal
 from enum import StrEnum
 from pathlib import Path
 
+from lms_desktop.assessment.term_totals import TermTotal
 from lms_desktop.assessment.totals import Treatment
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.csv_export import encode_csv
@@ -21,11 +22,13 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeMark
 from lms_desktop.client.gradebook.explanation import category_name
+from lms_desktop.client.gradebook.terms import describe_period, term_name
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _, decimal_separator
 
 SheetRow = list[str | Decimal]
+_UNITS = ("percent", "grade")
 
 
 class GradebookFormat(StrEnum):
@@ -80,23 +83,37 @@ def _mark(mark: GradeMark) -> str | Decimal:
 def _own_rows(book: Gradebook) -> Iterator[SheetRow]:
     titles = [f"{item.title} ({format_points(item.points)})" for item in book.items]
     titles += [f"{category_name(category)} (%)" for category in book.scheme.categories]
-    yield ["username", "name", *titles, "total", "possible", "override", "percent", "grade", "materials_read"]
+    titles += ["total", "possible", "override", "percent", "grade", "materials_read"]
+    period = [describe_period(book)] if book.terms or book.period else []
+    if period:
+        titles += [
+            "period",
+            *(f"{term_name(book.terms, term)} {unit}" for term in book.terms for unit in _UNITS),
+        ]
+    yield ["username", "name", *titles]
     for line in book.lines:
         total = line.total
         assert total is not None
         sums = (*(category.percent for category in total.categories), total.earned, total.possible)
         override = line.cells[-1].latest if book.include_drafts else line.cells[-1].released
-        is_unknown = line.unreadable and line.percent is None
         yield [
             line.username,
             line.name,
-            *(_mark(cell.latest) for cell in line.cells[:-1]),
+            *(_mark(cell.latest) for cell in line.cells[: len(book.items)]),
             *(UNREADABLE_MARKER if line.unreadable else _number(value) for value in sums),
             UNREADABLE_MARKER if override.unreadable else _number(line.override),
-            UNREADABLE_MARKER if is_unknown else _number(line.percent),
-            UNREADABLE_MARKER if is_unknown and book.scheme.scale else book.scheme.scale_label(line.percent),
+            *_result(book, line),
             Decimal(line.read),
+            *period,
+            *(cell for term in line.terms for cell in _result(book, term)),
         ]
+
+
+def _result(book: Gradebook, total: GradebookLine | TermTotal) -> SheetRow:
+    """Return the percentage and the grade on the scale."""
+    if total.unreadable and total.percent is None:
+        return [UNREADABLE_MARKER, UNREADABLE_MARKER if book.scheme.scale else ""]
+    return [_number(total.percent), book.scheme.scale_label(total.percent)]
 
 
 def _counted_points(line: GradebookLine, exempt: str) -> SheetRow:

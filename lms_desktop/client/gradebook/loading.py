@@ -16,8 +16,10 @@ from lms_desktop.client.courses.file_requirements import find_missing_files
 from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.scheme import load_default_scheme
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.encryption import C, GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.book import (
     MAX_OVERRIDE,
     Gradebook,
@@ -27,6 +29,7 @@ from lms_desktop.client.gradebook.book import (
     GradeMark,
     calculate_line,
 )
+from lms_desktop.client.gradebook.terms import select_course_terms, term_name
 from lms_desktop.client.grading.grades import load_file_lists
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
 from lms_desktop.client.records import LoadedRecord, load_records
@@ -35,12 +38,12 @@ from lms_desktop.client.submissions.scores import Score
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile, list_assignments
 from lms_desktop.school.courses.overrides import Accommodations
-from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.deadlines import has_passed, to_local
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.gradebook.gradebook import (
     FINAL_OVERRIDE,
+    MANUAL_GRADE_TYPES,
     CourseScheme,
-    FinalOverride,
     ManualColumn,
     ManualGrade,
     list_gradebook_students,
@@ -48,6 +51,7 @@ from lms_desktop.school.gradebook.gradebook import (
     list_read_counts,
     list_submission_times,
 )
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
 from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
@@ -138,11 +142,12 @@ class GradebookLoader:
         viewer = session.person.number
         await session.wait_for_keys()
         is_student = session.person.role is Role.STUDENT
-        course_row, saved, default_scheme, accommodations = await asyncio.gather(
+        course_row, saved, default_scheme, accommodations, school_terms = await asyncio.gather(
             get_course(session, course),
             load_records(session, CourseScheme, course=course),
             load_default_scheme(session, course),
             load_accommodations(session),
+            load_terms(session),
         )
         assignments, manual, grading_list = await asyncio.gather(
             session.query(list_assignments, course),
@@ -172,12 +177,21 @@ class GradebookLoader:
             for record in sorted(manual, key=lambda record: record.row.slot)
         ]
         columns = [item for item in columns if complete or item.is_visible]
-        columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
+        today = None if course_row.archived else to_local(now_ms(), session.zone).date()
+        terms = select_course_terms(school_terms, columns, scheme, zone=session.zone, today=today)
+        columns += _override_columns(terms)
         lines = tuple(
             GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
         )
         book = Gradebook(
-            course_row, scheme, saved[0].row.item if saved else None, tuple(columns), lines, include_drafts
+            course_row,
+            scheme,
+            saved[0].row.item if saved else None,
+            tuple(columns),
+            lines,
+            include_drafts,
+            terms,
+            session.zone,
         )
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
         rubrics = (
@@ -339,7 +353,7 @@ class GradebookLoader:
         released = {(row.student, row.slot): row for row in rows if row.is_released}
         needed = (*latest.values(), *released.values())
         marks = {}
-        for kind in (ManualGrade, FinalOverride):
+        for kind in MANUAL_GRADE_TYPES.values():
             marks.update(
                 await self._decrypt({row.item: row for row in needed if row.type == kind.TYPE}, kind, {})
             )
@@ -403,6 +417,19 @@ class GradebookLoader:
         rows = await self._session.query(list_submissions_by_id, tuple(required))
         lists = await load_file_lists(self._session, rows)
         return {number: find_missing_files(required[number], files) for number, files in lists.items()}
+
+
+def _override_columns(terms: Sequence[SchoolTerm]) -> list[GradeItem]:
+    columns = [
+        GradeItem(
+            _("{term} override").format(term=term_name(terms, term)),
+            MAX_OVERRIDE,
+            GradeItemRule(term.id, None),
+            is_term_override=True,
+        )
+        for term in terms
+    ]
+    return [*columns, GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None))]
 
 
 def manual_mark(grade: ManualGrade) -> GradeMark:

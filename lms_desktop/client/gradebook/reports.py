@@ -16,15 +16,18 @@ from lms_desktop.client.gradebook.explanation import (
     explain_total,
     format_total,
 )
+from lms_desktop.client.gradebook.terms import describe_period
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import format_time_with_zone
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.trust.grade_reports import GradeReport
 
 
-def report_name(line: GradebookLine) -> str:
-    """Return a file name that is unique within the school."""
-    return portable_name(f"{line.username} - {line.name}", suffix=".pdf")
+def report_name(line: GradebookLine, period: SchoolTerm | None = None) -> str:
+    """Return a file name that differs for each student of the school, and for each term."""
+    name = f"{line.username} - {line.name}"
+    return portable_name(f"{name} - {period.full_name}" if period else name, suffix=".pdf")
 
 
 async def create_report(session: Session, book: Gradebook, line: GradebookLine) -> bytes:
@@ -40,10 +43,12 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
             location=line.name,
             hint=_("Enter and release them again."),
         )
+    period = describe_period(book)
     summary = (
         (_("School"), session.school),
         (_("Course"), book.title),
         (_("Student"), f"{line.name} ({line.username})"),
+        *([(_("Period"), period)] if period else []),
         (_("Total"), format_total(book.scheme, line.percent)),
         (_("Issued"), format_time_with_zone(await session.now_ms(), session.zone)),
         (_("Instructor"), session.person.name),
@@ -70,7 +75,7 @@ async def save_reports(
     for done, line in enumerate(book.lines, 1):
         if not line.unreadable:
             await asyncio.to_thread(
-                write_file, folder / report_name(line), await create_report(session, book, line)
+                write_file, folder / report_name(line, book.period), await create_report(session, book, line)
             )
         on_progress(done)
     return [line.name for line in book.lines if line.unreadable]

@@ -12,8 +12,8 @@ from lms_desktop.school.courses.assignments import AssignmentArchive, Assignment
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.gradebook.gradebook import (
+    MANUAL_GRADE_TYPES,
     CourseScheme,
-    FinalOverride,
     ManualColumn,
     ManualGrade,
     list_submission_times,
@@ -52,7 +52,7 @@ async def _load_edits(session: Session, lost: Sequence[LostChange]) -> list[chan
     ] + [
         changes.release_drafts(row.slot, [row.student])
         for row in await session.query(get_records, tuple(released))
-        if row.type in (ManualGrade.TYPE, FinalOverride.TYPE)
+        if row.type in MANUAL_GRADE_TYPES
     ]
     for change in lost:
         edits += _edits(change, times, is_released=change.command_id.reference in released)

@@ -117,7 +117,10 @@ class _Exporter:
             on_progress(done, len(self._plan.items))
             items.append(await self._add_images(_without_selection(await self._convert(entry))))
         items += [await self._add_images(item) for item in await self._announcements()]
-        scheme = await load_scheme(self._session, self._course)
+        saved = await load_scheme(self._session, self._course)
+        scheme = saved.without_terms()
+        if scheme != saved:
+            self._notes.append(_("The terms that you chose for items, and their weights, are not exported."))
         rules = tuple(
             replace(scheme.rule_for(key), item=plan_id) for plan_id, key in self._stable_ids.items()
         )

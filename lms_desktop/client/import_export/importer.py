@@ -350,12 +350,12 @@ class CourseImport:
 
     def _source_settings(self, default: GradingScheme) -> GradingScheme:
         """Return the source's settings. A new course keeps its own clock and its rule for granted time."""
-        source = _settings(self._model.scheme)
+        source = _settings(self._model.scheme.without_terms())
         return replace(source, late=source.late.counting_like(default.late)) if default.late.zone else source
 
     async def _merged_scheme(self) -> GradingScheme:
         """Adopt the source's scheme in a new course. Otherwise only add to it, so that no total changes."""
-        source = self._model.scheme
+        source = self._model.scheme.without_terms()
         scheme = await load_scheme(self._session, self._course)
         ids = await self._stable_ids()
         has_other_work = ids.keys() - {item.plan_id for item in self._model.items} or await self._records(

@@ -1,4 +1,4 @@
-"""The gradebook's records: grading schemes, manual columns and their grades, and final overrides."""
+"""The gradebook's records: grading schemes, manual columns and their grades, and overrides of totals."""
 
 from typing import Final
 
@@ -8,6 +8,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.courses.assignments import AssignmentArchive
 from lms_desktop.school.courses.courses import can_view_student_sql
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, join_item
+from lms_desktop.school.gradebook.terms import is_term
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
@@ -95,8 +96,8 @@ class ManualGrade(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Keep other types out of the final override's slot, which assistants may not write."""
-        require(manual_grade_type(command.slot) is cls, Outcome.INVALID)
+        """Keep other types out of the slots of overrides, which assistants may not write."""
+        require(manual_grade_type(command.slot, is_term=is_term(db, command.slot)) is cls, Outcome.INVALID)
 
 
 class FinalOverride(ManualGrade):
@@ -112,8 +113,27 @@ class FinalOverride(ManualGrade):
     )
 
 
-def manual_grade_type(slot: int) -> type[ManualGrade]:
-    """Return the type of the grades in a slot."""
+class TermOverride(ManualGrade):
+    """Replaces a student's total in the term whose ID is its slot. Its points are a percentage."""
+
+    TYPE = "term-override"
+    POLICY = RecordPolicy(
+        label=N_("Term override"),
+        changes=Changes.GRADES,
+        per_student=True,
+        readers=Readers.RELEASED,
+        versions=20,
+        since=2,
+    )
+
+
+MANUAL_GRADE_TYPES: Final = {kind.TYPE: kind for kind in (ManualGrade, FinalOverride, TermOverride)}
+
+
+def manual_grade_type(slot: int, *, is_term: bool) -> type[ManualGrade]:
+    """Return the type of the grades in a slot, which may be the ID of a term."""
+    if is_term:
+        return TermOverride
     return FinalOverride if slot == FINAL_OVERRIDE else ManualGrade
 
 
@@ -185,15 +205,16 @@ def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadC
 
 @query(remote=Remote("students", where=lambda _viewer, row: row.is_released))
 def list_manual_grades(db: Database, course: int, students: Numbers) -> list[RecordRow]:
-    """Return every kept version of these students' manual grades and final overrides, oldest first."""
+    """Return every kept version of these students' manual grades and overrides, oldest first."""
     sql = f"""
         SELECT d.*, {ITEM_COLUMNS}, ei.author, ei.client_session, ei.seq, ei.timestamp, p.name AS author_name
         FROM school_records d {join_item("d.item", "d.student")}
         JOIN school_people p ON p.person = ei.author
-        WHERE d.course = ? AND d.type IN (?, ?) AND d.assignment = 0 AND d.student IN {id_list_sql(students)}
+        WHERE d.course = ? AND d.type IN (?, ?, ?) AND d.assignment = 0
+            AND d.student IN {id_list_sql(students)}
         ORDER BY d.position
         """
-    return fetch_rows(RecordRow, db.execute(sql, (course, ManualGrade.TYPE, FinalOverride.TYPE)))
+    return fetch_rows(RecordRow, db.execute(sql, (course, *MANUAL_GRADE_TYPES)))
 
 
 class ArchivalRow(Row):
@@ -233,7 +254,7 @@ def list_manual_conflicts(db: Database, person: int) -> list[ManualConflictRow]:
         SELECT d.item, d.course, v.title AS course_title, max(i.timestamp) AS timestamp
         FROM school_staff f
         CROSS JOIN school_courses k ON k.course = f.course AND NOT k.archived
-        CROSS JOIN school_records d ON d.course = f.course AND d.type IN (?, ?)
+        CROSS JOIN school_records d ON d.course = f.course AND d.type IN (?, ?, ?)
         JOIN school_items i ON i.item = d.item
         JOIN school_revisions v ON v.revision = k.revision
         WHERE f.person = ? AND d.conflicting AND NOT d.is_released
@@ -241,4 +262,4 @@ def list_manual_conflicts(db: Database, person: int) -> list[ManualConflictRow]:
             AND EXISTS (SELECT 1 FROM school_records o CROSS JOIN school_items w ON w.item = o.item
                 WHERE {same_cell} AND w.author = f.person)
         GROUP BY d.course"""
-    return fetch_rows(ManualConflictRow, db.execute(sql, (ManualGrade.TYPE, FinalOverride.TYPE, person)))
+    return fetch_rows(ManualConflictRow, db.execute(sql, (*MANUAL_GRADE_TYPES, person)))

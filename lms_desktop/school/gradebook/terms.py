@@ -95,6 +95,11 @@ def find_overlap(terms: list[SchoolTerm]) -> tuple[SchoolTerm, SchoolTerm] | Non
     return next(((one, other) for one, other in pairwise(ordered) if other.first <= one.last), None)
 
 
+def is_term(db: Database, number: int) -> bool:
+    """Return whether this is the ID of a term, even a deleted one."""
+    return db.execute("SELECT 1 FROM school_terms WHERE id = ?", (number,)).fetchone() is not None
+
+
 @query(remote=Remote())
 def list_terms(db: Database) -> list[SchoolTerm]:
     """Return the terms of all school years by first day, including deleted ones."""

@@ -63,7 +63,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.grade_transfers import GradeOffer
-from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride
+from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, TermOverride
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
 from lms_desktop.school.machines.machines import list_machines
@@ -191,7 +191,7 @@ class Story:
         month = timedelta(days=30)
         term = new_term("This year", "Term 1", today - month, today + month)
         await save_terms(self.admin, [term])
-        self.ids["term"] = term.id
+        self._term = term.id
 
     async def _publish_materials(self) -> None:
         staff, here = self.staff, self.course
@@ -501,6 +501,9 @@ class Story:
         yusuf, zofia = self.yusuf.person.number, self.zofia.person.number
         await records.save_record(
             staff, FinalOverride(8800), course=here, student=yusuf, slot=FINAL_OVERRIDE, release=True
+        )
+        await records.save_record(
+            staff, TermOverride(9100), course=here, student=yusuf, slot=self._term, release=True
         )
         following = self.ids["next course"] = (
             await course.create_course(staff, Course("Next", "N", ""))

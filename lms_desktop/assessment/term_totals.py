@@ -1,0 +1,73 @@
+"""Totals by term, and the year's total as their weighted mean.
+
+A term is totalled like a course that has only that term's items, as Canvas does for grading periods. So
+category weights, dropped grades and extra credit all apply within it.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradeItemRule, GradingScheme
+from lms_desktop.assessment.totals import (
+    CategoryTotal,
+    CourseTotal,
+    GradeEntry,
+    compute_total,
+    to_percent,
+)
+
+
+class TermTotal(NamedTuple):
+    """One student's total in one term.
+
+    Attributes:
+        members: The indexes of the term's entries among the year's, in the order of the contributions.
+        override: The percentage with which staff replaced the calculated one.
+        unreadable: A grade that would count cannot be decrypted, so `total` must not be shown.
+    """
+
+    term: int
+    members: tuple[int, ...]
+    total: CourseTotal
+    override: int | None = None
+    unreadable: bool = False
+
+    @property
+    def percent(self) -> int | None:
+        """The override if there is one, otherwise the calculated total."""
+        if self.override is not None:
+            return self.override
+        return None if self.unreadable else self.total.percent
+
+
+def weigh_terms(
+    scheme: GradingScheme, entries: Sequence[GradeEntry], terms: Sequence[TermTotal]
+) -> CourseTotal:
+    """Compute the year's total as the weighted mean of the term totals.
+
+    It uses their rounded percentages, so that anyone can check it from a report card. A term without a total
+    is left out; the others share its weight. Entries outside the terms that have a weight are excluded.
+    """
+    outside = [entry._replace(rule=GradeItemRule(entry.rule.item, None)) for entry in entries]
+    parts = list(compute_total(scheme, outside).contributions)
+    weighted = [(term, weight) for term in terms if (weight := scheme.term_weight(term.term))]
+    for term, _weight in weighted:
+        for index, part in zip(term.members, term.total.contributions, strict=True):
+            parts[index] = part
+    graded = [(term.percent, weight) for term, weight in weighted if term.percent is not None]
+    percent = to_percent(
+        sum(percent * weight for percent, weight in graded),
+        HUNDRED_PERCENT * sum(weight for _percent, weight in graded),
+    )
+    totals = [term.total for term, _weight in weighted]
+    categories = tuple(
+        CategoryTotal(
+            sum(total.categories[number].earned for total in totals),
+            sum(total.categories[number].possible for total in totals),
+            share=0,
+        )
+        for number in range(len(scheme.categories))
+    )
+    earned = sum(total.earned for total in totals)
+    possible = sum(total.possible for total in totals)
+    return CourseTotal(percent, earned, possible, categories, tuple(parts))

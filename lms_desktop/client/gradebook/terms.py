@@ -1,0 +1,119 @@
+"""Which terms apply to a course, and its gradebook and results in one term."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import date
+from typing import NamedTuple
+
+from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
+from lms_desktop.i18n import _
+from lms_desktop.school.gradebook.terms import SchoolTerm
+
+
+class PeriodResult(NamedTuple):
+    """A student's result in a term or in the year.
+
+    Attributes:
+        percent: In hundredths, after any override. None if nothing counts yet, or it cannot be calculated.
+        letter: The grade on the course's scale, or "".
+        missing: The number of overdue items that have neither a submission nor a released grade.
+        unreadable: A grade that would count cannot be decrypted.
+    """
+
+    percent: int | None = None
+    letter: str = ""
+    missing: int = 0
+    unreadable: bool = False
+
+
+def select_course_terms(
+    terms: Sequence[SchoolTerm],
+    items: Sequence[GradeItem],
+    scheme: GradingScheme,
+    *,
+    zone: str,
+    today: date | None,
+) -> tuple[SchoolTerm, ...]:
+    """Return the terms of each school year in which a course has an item or a term's weight.
+
+    A course with neither gets the first year that has not ended by today or by its last due date.
+
+    Args:
+        terms: The school's, in date order.
+        today: None for an archived course, which gets no year by default.
+    """
+    if not terms:
+        return ()
+    visible = [item for item in items if item.is_visible]
+    years = {term.year for item in visible if (term := item.find_term(terms, zone))}
+    if scheme.weighted_by_term:
+        years |= {term.year for term in terms if scheme.term_weight(term.id)}
+    if not years and today is not None:
+        latest = max([today, *filter(None, (item.due_day(zone) for item in visible))])
+        remaining = [term for term in terms if term.last_day >= latest]
+        years = {term.year for term in remaining[:1]}
+    return tuple(term for term in terms if term.year in years)
+
+
+def term_name(terms: Sequence[SchoolTerm], term: SchoolTerm) -> str:
+    """Return a term's name, with its school year if `terms` span several."""
+    return term.name if all(other.year == term.year for other in terms) else term.full_name
+
+
+def describe_period(book: Gradebook) -> str:
+    """Name the period that a gradebook's totals cover, or return "" if the course has no terms."""
+    if book.period is not None:
+        return book.period.full_name
+    years = dict.fromkeys(term.year for term in book.terms)
+    return _("Whole year ({years})").format(years=", ".join(years)) if years else ""
+
+
+def term_columns(book: Gradebook, term: SchoolTerm) -> tuple[int, ...]:
+    """Return the positions in `book.columns` of a term's items, followed by that of its override."""
+    return *book.term_members[term.id], len(book.items) + book.terms.index(term)
+
+
+def narrow_to_term(book: Gradebook, term: int | None) -> Gradebook:
+    """Return a fully loaded gradebook with only the columns and totals of one term, given by its ID.
+
+    With None, or a term that does not apply to the course, the whole year is returned.
+    """
+    period = next((own for own in book.terms if own.id == term), None)
+    if period is None:
+        return book
+    numbers = term_columns(book, period)
+
+    def narrow(line: GradebookLine) -> GradebookLine:
+        own = line.terms[book.terms.index(period)]
+        cells = tuple(line.cells[number] for number in numbers)
+        return line._replace(
+            cells=cells, total=own.total, override=own.override, unreadable=own.unreadable, terms=()
+        )
+
+    columns = tuple(book.columns[number] for number in numbers)
+    return replace(book, columns=columns, lines=tuple(map(narrow, book.lines)), terms=(), period=period)
+
+
+def period_results(book: Gradebook, term: int | None = None) -> dict[int, PeriodResult]:
+    """Return each student's result in a fully loaded gradebook, for the term with this ID or for the year.
+
+    The results are empty in a term that does not apply to the course. `Gradebook.items_without_term` lists
+    the work that every term leaves out.
+    """
+    if term is not None and term not in book.term_members:
+        return {line.student: PeriodResult() for line in book.lines}
+    book = narrow_to_term(book, term)
+    return {
+        line.student: PeriodResult(
+            line.percent, book.scheme.scale_label(line.percent), _count_missing(book, line), line.unreadable
+        )
+        for line in book.lines
+    }
+
+
+def _count_missing(book: Gradebook, line: GradebookLine) -> int:
+    return sum(
+        item.is_visible and cell.missing and cell.released.points is None and not cell.released.unreadable
+        for item, cell in zip(book.items, line.cells, strict=False)
+    )
