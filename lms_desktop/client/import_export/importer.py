@@ -42,6 +42,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save
 from lms_desktop.client.records import decrypt_records, load_records, save_record
 from lms_desktop.client.session import Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.entries import dropped_settings
 from lms_desktop.import_export.courses.model import CourseItem, CourseModel, Kind, about, renumber_questions
 from lms_desktop.import_export.questions.conversion import content_key, fit_to_school
 from lms_desktop.import_export.report import ImportRow, ImportStatus
@@ -57,7 +58,7 @@ from lms_desktop.school.grading.rubrics import AssignmentRubric
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import RecordContent, RecordRow, list_records
-from lms_desktop.text.markdown import IMAGE_URL
+from lms_desktop.text.markdown import IMAGE_URL, escape_markdown
 from lms_desktop.wire import encode
 
 _DAY_MS: Final = 86_400_000
@@ -92,6 +93,8 @@ class CourseImport:
         self._course = course
         self._files = source.files
         self._model = _fit_questions(source.model, session.rules_version)
+        if not session.supports(SubmissionType.DISCUSSION):
+            self._model = replace(self._model, items=tuple(map(_topic_as_page, self._model.items)))
         self._bank = ItemBank(session, course)
         self._present: set[int] = set()  # plan IDs
         self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
@@ -393,6 +396,18 @@ def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
         item, lost = fit_to_school(question.item, rules_version)
         questions.append(replace(question, item=item, notes=question.notes + lost))
     return replace(model, questions=tuple(questions))
+
+
+def _topic_as_page(item: CourseItem) -> CourseItem:
+    """Keep a discussion's prompt in a school that cannot hold discussions yet."""
+    if item.kind is not Kind.DISCUSSION or item.assignment is None:
+        return item
+    text = item.text or escape_markdown(item.title)
+    page = replace(item, kind=Kind.PAGE, text=text, assignment=None, rubric=None)
+    return page.with_notes(
+        _("Its prompt becomes a page. Discussions need every computer to be updated."),
+        *dropped_settings({_("grading"): item.assignment.points}),
+    )
 
 
 def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:

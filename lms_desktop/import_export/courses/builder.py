@@ -109,6 +109,8 @@ class _ModelBuilder:
         scheme = GradingScheme()
         with reporting_errors(source.reporter(_("Grading scheme"))):
             scheme = decode(GradingScheme, encode(self._scheme()))
+        if any(item.kind is Kind.DISCUSSION for item in items):
+            source.notes.append(_("The posts in discussions are not imported."))
         notes = tuple(dict.fromkeys(source.notes))
         return CourseModel(clean_title(source.title), tuple(items), questions, self._images, scheme, notes)
 

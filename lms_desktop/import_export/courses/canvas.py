@@ -23,6 +23,7 @@ from lms_desktop.import_export.courses.entries import (
     reporting_errors,
 )
 from lms_desktop.import_export.courses.parsing import (
+    EMPTY,
     child,
     clean_title,
     hundredths,
@@ -76,9 +77,13 @@ def _date(settings: Element, tag: str) -> int:
     return int(time.replace(tzinfo=time.tzinfo or UTC).timestamp()) * 1000
 
 
-def _read_coursework(entry: SourceItem, settings: Element, dropped: dict[str, object]) -> None:
+def _read_coursework(
+    entry: SourceItem, settings: Element, dropped: dict[str, object], topic: Element = EMPTY
+) -> None:
+    """The dates of a discussion's `topic` apply if its assignment has none."""
     read_visibility(entry, settings)
-    entry.set_dates(_date(settings, "unlock_at"), _date(settings, "lock_at"))
+    opens = _date(settings, "unlock_at") or _date(topic, "delayed_post_at")
+    entry.set_dates(opens, _date(settings, "lock_at") or _date(topic, "lock_at"))
     is_counted = not is_set(settings, ".//omit_from_final_grade")
     entry.category = child_text(settings, ".//assignment_group_identifierref") if is_counted else None
     entry.note_dropped(
@@ -98,33 +103,66 @@ def _submission_type(types: set[str], *, has_text: bool) -> SubmissionType:
 
 def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> None:
     types = set(child_text(settings, "submission_types").split(","))
-    grading = child_text(settings, "grading_type")
     has_text = bool(types & {"online_text_entry", "online_url"})
     submission_type = _submission_type(types, has_text=has_text)
     entry.set_assignment(
-        0 if grading == "not_graded" else hundredths(settings, "points_possible"),
+        _points(settings),
         _date(settings, "due_at"),
         submission_type=submission_type,
-        is_pass_fail=grading == "pass_fail",
+        is_pass_fail=child_text(settings, "grading_type") == "pass_fail",
         suffixes=[] if has_text else re.findall(r"\w[\w.]*", child_text(settings, "allowed_extensions")),
     )
+    dropped: dict[str, object] = {
+        _("file types"): has_text and child_text(settings, "allowed_extensions"),
+        _("submission type"): submission_type.expects_work and not (has_text or "online_upload" in types),
+    }
+    _read_grading(entry, settings, rubrics, dropped)
+    if "external_tool" in types:
+        entry.skip_unsupported("LTI")
+
+
+def read_topic(entry: SourceItem, meta: Element, rubrics: Element) -> None:
+    """Read a discussion's `topicMeta`, which holds an assignment if it is graded."""
+    settings = child(meta, "assignment")
+    checkpoint = child(settings, "sub_assignments/*[@tag='reply_to_topic']")
+    entry.set_topic(
+        _points(settings),
+        _date(checkpoint, "due_at") or _date(settings, "due_at") or _date(meta, "todo_date"),
+        is_post_first=is_set(meta, "require_initial_post"),
+        is_pass_fail=child_text(settings, "grading_type") == "pass_fail",
+    )
+    dropped: dict[str, object] = {
+        _("anonymous posts"): is_set(meta, "anonymous_state"),
+        _("required replies"): is_set(meta, "reply_to_entry_required_count"),
+        _("likes"): is_set(meta, "allow_rating"),
+        _("closed for comments"): is_set(meta, "locked"),
+    }
+    _read_grading(entry, settings, rubrics, dropped, meta)
+
+
+def _points(settings: Element) -> int:
+    is_graded = child_text(settings, "grading_type") != "not_graded"
+    return hundredths(settings, "points_possible") if is_graded else 0
+
+
+def _read_grading(
+    entry: SourceItem, settings: Element, rubrics: Element, dropped: dict[str, object], topic: Element = EMPTY
+) -> None:
+    """Read what assignments and discussions share."""
     key = child_text(settings, "rubric_identifierref")
     criteria = rubrics.xpath("rubric[@identifier = $key]/criteria/criterion", key=key)
-    dropped: dict[str, object] = {
-        _("group work"): is_set(settings, "has_group_category"),
+    dropped = {
+        _("group work"): is_set(settings, "has_group_category") or is_set(topic, "has_group_category"),
         _("peer review"): is_set(settings, "peer_reviews"),
         _("anonymous grading"): is_set(settings, "anonymous_grading"),
         _("number of attempts"): integer(settings, "allowed_attempts") > 0,
-        _("grading scale"): grading in ("letter_grade", "gpa_scale"),
-        _("file types"): has_text and child_text(settings, "allowed_extensions"),
-        _("submission type"): submission_type.expects_work and not (has_text or "online_upload" in types),
+        _("grading scale"): child_text(settings, "grading_type") in ("letter_grade", "gpa_scale"),
+        **dropped,
         _("rubric"): not criteria and (key or is_set(settings, "rubric_external_identifier")),
     }
-    _read_coursework(entry, settings, dropped)
+    _read_coursework(entry, settings, dropped, topic)
     with reporting_errors(entry.notes.append):
         entry.set_rubric(map(_read_criterion, criteria))
-    if "external_tool" in types:
-        entry.skip_unsupported("LTI")
 
 
 def _read_criterion(criterion: Element) -> SourceCriterion:

@@ -420,12 +420,10 @@ class _CartridgeReader:
         entry.set_assignment(round(points * 100), 0, submission_type=submission_type)
 
     def _read_topic(self, entry: SourceItem, members: list[str]) -> None:
-        self._read_document(entry, Kind.PAGE, members[0])
+        self._read_document(entry, Kind.DISCUSSION, members[0])
         meta = next((read_xml(self._package, name) for name in members[1:] if name not in self._files), EMPTY)
-        assignment = child(meta, "assignment")
         self._add_assignment_aliases(entry, meta)
         canvas.read_visibility(entry, meta)
-        canvas.read_visibility(entry, assignment)
         if child_text(meta, "type") == "announcement":
             entry.kind = Kind.ANNOUNCEMENT
             entry.keep_as_draft(_("Draft: old announcements are not posted again."))
@@ -433,8 +431,7 @@ class _CartridgeReader:
                 entry.html.append((f'<a href="file">{escape(file.name)}</a>', {"file": file}.get))
             entry.files = []
         else:
-            entry.notes.append(_("Its prompt becomes a page. Students cannot post to it."))
-            entry.note_dropped({_("grading"): assignment is not EMPTY})
+            canvas.read_topic(entry, meta, self._rubrics)
 
     def _read_quiz(self, entry: SourceItem, members: list[str], meta: str | None) -> None:
         entry.kind = Kind.QUIZ

@@ -22,7 +22,7 @@ from lms_desktop.import_export.courses.parsing import clean_text
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
 from lms_desktop.import_export.questions.xml_tree import Element
 from lms_desktop.import_export.report import ImportRow
-from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType, TopicMode
 from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, content_to_html
 
 QUESTIONS_FILE: Final = "questions-moodle.xml"
@@ -34,6 +34,7 @@ def _maker(namespace: str) -> ElementMaker:
 
 _CC: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imscp_v1p1")
 _LINK: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imswl_v1p3")
+_TOPIC: Final = _maker("http://www.imsglobal.org/xsd/imsccv1p3/imsdt_v1p3")
 _ASSIGNMENT: Final = _maker("http://www.imsglobal.org/xsd/imscc_extensions/assignment")
 _CANVAS: Final = _maker("http://canvas.instructure.com/xsd/cccv1p0")
 _COURSE_LOM: Final = _maker("http://ltsc.ieee.org/xsd/imsccv1p3/LOM/manifest")
@@ -94,8 +95,11 @@ class CartridgeWriter:
     def _limitations(self, item: CourseItem) -> list[str]:
         if item.kind in (Kind.QUIZ, Kind.ANNOUNCEMENT):
             return [_("Only LMS Desktop can import this item.")]
+        topic = item.assignment if item.kind is Kind.DISCUSSION else None
         lost = {
             _("visibility"): item.kind in (Kind.SECTION, Kind.LABEL) and not item.published,
+            _("points"): topic and topic.points,
+            _("when posts are shown"): topic and topic.topic_mode is not TopicMode.OPEN,
             _("due date"): item.due,
             _("opening and closing dates"): item.has_availability_dates,
             _("rubric"): item.rubric,
@@ -115,7 +119,7 @@ class CartridgeWriter:
         resource = _CC.resource(
             *_audience(is_published), _CC.file(href=quote(path)), identifier=identifier, type=kind
         )
-        if not kind.startswith("imswl"):
+        if not kind.startswith(("imswl", "imsdt")):
             resource.set("href", quote(path))
         self._resources.append(resource)
         if content is not None:
@@ -133,7 +137,7 @@ class CartridgeWriter:
         if item.kind is Kind.LABEL:
             yield _heading(item)
         if item.assignment:
-            yield listed(title, f"items/{item.plan_id}.xml", self._assignment(item), "assignment_xmlv1p0")
+            yield listed(title, f"items/{item.plan_id}.xml", *self._coursework(item))
             for file in item.files:
                 self._add_resource(file.path, is_published=item.published)
         elif item.kind not in (Kind.QUIZ, Kind.ANNOUNCEMENT):
@@ -148,6 +152,22 @@ class CartridgeWriter:
                 yield listed(
                     title if len(item.files) == 1 and not item.text else clean_text(file.name), file.path
                 )
+
+    def _coursework(self, item: CourseItem) -> tuple[bytes, str]:
+        """Return the document and the resource type of an assignment or a discussion."""
+        if item.kind is Kind.DISCUSSION:
+            return self._topic(item), "imsdt_xmlv1p3"
+        return self._assignment(item), "assignment_xmlv1p0"
+
+    def _topic(self, item: CourseItem) -> bytes:
+        files = [_TOPIC.attachment(href=f"../{quote(file.path)}") for file in item.files]
+        return _serialise(
+            _TOPIC.topic(
+                _TOPIC.title(clean_text(item.title)),
+                _TOPIC.text(self._html(item, "$IMS-CC-FILEBASE$"), texttype="text/html"),
+                *([_TOPIC.attachments(*files)] if files else []),
+            )
+        )
 
     def _assignment(self, item: CourseItem) -> bytes:
         assert item.assignment is not None
@@ -189,7 +209,7 @@ class CartridgeWriter:
 
 def _main_path(item: CourseItem) -> str:
     """Return the file that links to an item lead to, or "" since a cartridge can link only to web content."""
-    if item.kind in (Kind.ASSIGNMENT, Kind.QUIZ, Kind.ANNOUNCEMENT):
+    if item.kind in (Kind.ASSIGNMENT, Kind.QUIZ, Kind.DISCUSSION, Kind.ANNOUNCEMENT):
         return ""
     return f"items/{item.plan_id}.html" if item.text else next((file.path for file in item.files), "")
 

@@ -24,7 +24,13 @@ from lms_desktop.import_export.courses.model import Kind, about
 from lms_desktop.import_export.courses.parsing import clean_title
 from lms_desktop.import_export.questions.conversion import ConvertedItem
 from lms_desktop.import_export.questions.reader import QuizGroup
-from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, SubmissionType
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    GradingType,
+    RequiredFile,
+    SubmissionType,
+    TopicMode,
+)
 from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered
 from lms_desktop.school.limits import DEFAULT_SUBMISSION_BYTES, MAX_FILE_PATTERNS, MAX_SUBMISSION_BYTES
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -163,6 +169,16 @@ class SourceItem:
             grading=GradingType.COMPLETION if is_pass_fail else grading,
             submission_type=submission_type,
         )
+
+    def set_topic(self, points: int, due: int, *, is_post_first: bool, is_pass_fail: bool = False) -> None:
+        """Make it a discussion. With `is_post_first`, students had to post before they could read."""
+        self.set_assignment(points, due, submission_type=SubmissionType.DISCUSSION, is_pass_fail=is_pass_fail)
+        assert self.assignment is not None
+        mode = TopicMode.HIDDEN_UNTIL_REVEALED if is_post_first else TopicMode.OPEN
+        self.kind = Kind.DISCUSSION
+        self.assignment = replace(self.assignment, topic_mode=mode)
+        if is_post_first:
+            self.notes.append(_("Students had to post first. Here, posts are hidden until you reveal them."))
 
     def set_dates(self, opens: int, closes: int) -> None:
         """Give an assignment or quiz its opening and closing dates, in ms UTC or 0.

@@ -40,6 +40,7 @@ class Kind(StrEnum):
     LINK = "link"
     ASSIGNMENT = "assignment"
     QUIZ = "quiz"
+    DISCUSSION = "discussion"
     ANNOUNCEMENT = "announcement"
     OTHER = "other"
 
@@ -52,6 +53,7 @@ _KIND_LABELS: Final = {
     Kind.LINK: N_("Link"),
     Kind.ASSIGNMENT: N_("Assignment"),
     Kind.QUIZ: N_("Quiz"),
+    Kind.DISCUSSION: N_("Discussion"),
     Kind.ANNOUNCEMENT: N_("Announcement"),
     Kind.OTHER: N_("Other"),
 }
@@ -74,7 +76,7 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
         published: Whether students could see it in the source.
         draft_reason: Why it arrives as a draft, or "" if it is published.
         notes: Why it is skipped, or how it differs from the original.
-        assignment: Its settings. The title, text and files are the item's.
+        assignment: The settings of an assignment or a discussion. The title, text and files are the item's.
         quiz: Likewise. Question IDs are indexes into `CourseModel.questions`.
         solves: The plan ID of the assignment whose solutions it holds.
     """

@@ -34,7 +34,8 @@ from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.subtitles import is_subtitle
 
 _KINDS: Final = {
-    **dict.fromkeys(("page", "book", "lesson", "forum", "hsuforum", "wiki", "choice", "glossary"), Kind.PAGE),
+    **dict.fromkeys(("page", "book", "lesson", "wiki", "choice", "glossary"), Kind.PAGE),
+    **dict.fromkeys(("forum", "hsuforum"), Kind.DISCUSSION),
     **dict.fromkeys(("resource", "folder", "imscp"), Kind.FILE),
     **dict.fromkeys(("assign", "assignment", "journal"), Kind.ASSIGNMENT),
     **dict.fromkeys(("label", "subsection"), Kind.LABEL),
@@ -238,6 +239,8 @@ class _MoodleReader:
                 return [entry, *self._section_contents(entry, self._subsections[activity.get("id")])]
             elif module == "book":
                 return [entry, *self._book_chapters(entry, activity, prefix)]
+            elif entry.kind is Kind.DISCUSSION:
+                self._read_forum(entry, activity, directory)
             elif entry.kind in (Kind.ASSIGNMENT, Kind.QUIZ):
                 self._read_coursework(entry, activity, prefix, directory)
             else:
@@ -251,12 +254,28 @@ class _MoodleReader:
             self._add_text(entry, activity, "activity", f"{prefix}/activityattachment/0")
             self._attach(entry, f"{prefix}/introattachment")
             moodle_grading.read_assignment(entry, activity, self._scales)
+        self._read_grading(entry, directory)
+
+    def _read_forum(self, entry: SourceItem, forum: Element, directory: str) -> None:
+        if child_text(forum, "type") == "news":  # Only teachers post announcements.
+            entry.kind = Kind.PAGE
+            self._read_prompt(entry, forum)
+        else:
+            moodle_grading.read_forum(entry, forum, self._scales)
+            module = read_xml(self._package, f"{directory}/module.xml")
+            entry.note_dropped({_("group work"): is_set(module, "groupmode")})
+            self._read_grading(entry, directory)
+
+    def _read_grading(self, entry: SourceItem, directory: str) -> None:
+        if entry.assignment:
             with reporting_errors(entry.notes.append):
                 moodle_grading.read_rubric(
                     entry, self._document(f"{directory}/grading.xml", is_optional=True)
                 )
         grades = self._document(f"{directory}/grades.xml", is_optional=True)
-        moodle_grading.read_grade_item(entry, child(grades, "*/grade_item"), self._gradebook)
+        # A forum keeps the item of a kind of grading that has been turned off, with type 0.
+        items = grades.xpath("*/grade_item[gradetype != 0]") or [child(grades, "*/grade_item")]
+        moodle_grading.read_grade_item(entry, items[0], self._gradebook)
 
     def _read_material(self, entry: SourceItem, activity: Element, prefix: str) -> None:
         match activity.tag:
@@ -270,7 +289,7 @@ class _MoodleReader:
                 self._read_file_activity(entry, activity, prefix)
             case "lesson":
                 self._read_lesson(entry, activity, prefix)
-            case "forum" | "hsuforum" | "wiki" | "choice" | "glossary":
+            case "wiki" | "choice" | "glossary":
                 self._read_prompt(entry, activity)
 
     def _read_url(self, entry: SourceItem, activity: Element) -> None:
@@ -300,7 +319,7 @@ class _MoodleReader:
         for term in activity.iterfind("entries/entry[teacherentry='1'][approved='1']"):
             self._add_text(entry, term, "definition", "", child_text(term, "concept"))
         entry.notes.append(_("Its prompt becomes a page. Students cannot post to it."))
-        entry.note_dropped({_("grading"): is_set(activity, "assessed") or is_set(activity, "grade_forum")})
+        entry.note_dropped({_("grading"): is_set(activity, "assessed")})
 
     def _read_website(self, entry: SourceItem) -> None:
         """Make a page of a resource that is one static HTML file with its images."""

@@ -1,4 +1,4 @@
-"""Reads the settings of Moodle's assignments, rubrics, quizzes and gradebook."""
+"""Reads the settings of Moodle's assignments, forums, rubrics, quizzes and gradebook."""
 
 import json
 import re
@@ -48,6 +48,7 @@ _HIGHEST_ATTEMPT: Final = 1
 _LAST_ATTEMPT: Final = 4
 _REVIEW_WHILE_OPEN: Final = 0x1100
 _REVIEW_AFTER_CLOSE: Final = 0x10
+_OPEN_FORUM_MANUAL_GRADING: Final = 1  # From mod/hsuforum/lib.php.
 
 
 class QuestionIndex:
@@ -171,11 +172,7 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
     has_files = is_set(option("file", "enabled"), "value") or legacy_type.startswith("upload")
     types = re.findall(r"[^\s,;*]+", child_text(option("file", "filetypeslist"), "value"))
     has_suffixes = not has_text and all(name.startswith(".") for name in types)  # not groups such as "image"
-    points = hundredths(assign, "grade")
-    steps = 0
-    if points < 0:  # the ID of a scale
-        steps = len(child_text(scales, f"scale[@id='{-points // 100}']/scale").split(","))
-        points = 100 * steps
+    points, steps = _read_maximum(assign, "grade", scales)
     submission_type = _submission_type(assign, has_text=has_text, has_files=has_files)
     entry.set_assignment(
         points,
@@ -196,6 +193,41 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
             _("grading scale"): steps not in (0, 2),
             _("file types"): types and not has_suffixes,
             _("submission type"): submission_type.expects_work and not (has_text or has_files),
+        }
+    )
+
+
+def _read_maximum(activity: Element, tag: str, scales: Element) -> tuple[int, int]:
+    """Return the points possible in hundredths, and the number of steps if a scale is used or else 0."""
+    points = hundredths(activity, tag)
+    if points >= 0:
+        return points, 0
+    steps = len(child_text(scales, f"scale[@id='{-points // 100}']/scale").split(","))
+    return 100 * steps, steps
+
+
+def read_forum(entry: SourceItem, forum: Element, scales: Element) -> None:
+    """Read a forum or an Open Forum. Its points are those of its ratings plus those of its own grade."""
+    is_rated = is_set(forum, "assessed")
+    uses_scale = is_rated or integer(forum, "gradetype") == _OPEN_FORUM_MANUAL_GRADING
+    rating_points, rating_steps = _read_maximum(forum, "scale", scales) if uses_scale else (0, 0)
+    forum_points, forum_steps = _read_maximum(forum, "grade_forum", scales)
+    is_pass_fail = 2 in (rating_steps, forum_steps) and not (rating_points and forum_points)
+    entry.set_topic(
+        rating_points + forum_points,
+        integer(forum, "duedate") * 1000,
+        is_post_first=child_text(forum, "type") == "qanda",
+        is_pass_fail=is_pass_fail,
+    )
+    entry.set_dates(0, integer(forum, "cutoffdate") * 1000)
+    if is_rated and rating_points:
+        entry.notes.append(_("Posts are not rated one by one. Each student gets one grade for all of them."))
+    entry.note_dropped(
+        {
+            _("grading scale"): (rating_steps or forum_steps) and not is_pass_fail,
+            _("anonymous posts"): is_set(forum, "anonymous"),
+            _("required replies"): is_set(forum, "completionreplies"),
+            _("limit on posts"): is_set(forum, "blockafter") or child_text(forum, "type") == "eachuser",
         }
     )
 
