@@ -53,6 +53,9 @@ class StudentOverview:
     announcements: Sequence[AnnouncementRow]
     pending_rewraps: Sequence[PendingRewrapRow]
     practice: Sequence[SubmissionStatusRow] = ()
+    topics: Sequence[
+        SubmissionStatusRow
+    ] = ()  # Open discussions that are not in `due`, and have no post yet.
     colours: CourseColours = field(default_factory=dict)
 
     @property
@@ -105,6 +108,7 @@ async def load_student_overview(session: Session) -> StudentOverview:
     announcements = await list_recent_announcements(session)
     rewraps = await list_pending_rewraps(session)
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
+    statuses = await session.query(list_student_statuses, user_id, accommodations)
     return StudentOverview(
         await session.query(list_outstanding_assignments, user_id, now, accommodations),
         await session.query(list_graded_assignments, user_id, accommodations),
@@ -113,7 +117,8 @@ async def load_student_overview(session: Session) -> StudentOverview:
         await session.query(list_student_progress, user_id, accommodations),
         announcements,
         rewraps,
-        _choose_practice(await session.query(list_student_statuses, user_id, accommodations), now),
+        _choose_practice(statuses, now),
+        [status for status in statuses if _invites_posts(status, now)],
         _colours(await session.query(list_courses, user_id)),
     )
 
@@ -165,6 +170,10 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
 
 def _colours(courses: Sequence[CourseRow]) -> CourseColours:
     return {row.course: row.content.colour for row in courses}
+
+
+def _invites_posts(status: SubmissionStatusRow, now: int) -> bool:
+    return status.is_voluntary and status.is_outstanding and status.accepts_submissions(now)
 
 
 def _choose_practice(statuses: Sequence[SubmissionStatusRow], now: int) -> list[SubmissionStatusRow]:

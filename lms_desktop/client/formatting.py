@@ -39,10 +39,10 @@ def absolute_dates() -> Iterator[None]:
         _is_for_later.reset(token)
 
 
-def format_unsubmitted(due: int, zone: str, now_ms: int) -> str:
+def format_unsubmitted(due: int, zone: str, now_ms: int, *, is_topic: bool = False) -> str:
     """Return the status of work that is not submitted, which is normally the time left."""
     if due == NO_DUE_DATE or _is_for_later.get():
-        return _("not submitted")
+        return _("not posted") if is_topic else _("not submitted")
     return deadlines.format_time_left(due, now_ms, zone)
 
 

@@ -87,6 +87,7 @@ class InboxKind(StrEnum):
     ANNOUNCEMENT = "announcement"
     MATERIAL = "material"
     ASSIGNMENT = "assignment"
+    DISCUSSION = "discussion"
     REJECTED = "rejected"
     REJECTED_WORK = "rejected_work"
     UNSYNCED = "unsynced"
@@ -136,7 +137,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         overview = await load_student_overview(session)
         items = [
             *_student_items(overview),
-            *await _assignment_items(session, [*overview.due, *overview.practice]),
+            *await _assignment_items(session, [*overview.due, *overview.practice, *overview.topics]),
             *await _submission_conflict_items(session),
             *await _quarantined_save_items(session),
         ]
@@ -281,18 +282,22 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
             title = _("Resubmission requested: “{title}”")
             timestamp = row.released_at or 0
         elif row.assignment in unseen:
-            title = _("New assignment: “{title}”")
+            title = _("New discussion: “{title}”") if row.is_topic else _("New assignment: “{title}”")
             timestamp = unseen[row.assignment]
         else:
             continue
-        kind = InboxKind.ASSIGNMENT
+        kind = InboxKind.DISCUSSION if row.is_topic else InboxKind.ASSIGNMENT
         title = title.format(title=row.title)
         key = (kind, row.assignment, row.submission)
         items = returned if row.needs_resubmission else new
         items.append(InboxItem(kind, key, title, row.course_title, timestamp, row.assignment, row.course))
-    return returned + _group_by_course(
-        new, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)
-    )
+    assignments = [item for item in new if item.kind is InboxKind.ASSIGNMENT]
+    topics = [item for item in new if item.kind is InboxKind.DISCUSSION]
+    return [
+        *returned,
+        *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
+        *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
+    ]
 
 
 async def _quarantined_save_items(session: Session) -> list[InboxItem]:

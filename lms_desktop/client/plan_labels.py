@@ -22,6 +22,7 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import DocumentStatus, IndexState
 from lms_desktop.school.courses.plan_items import ItemKind, ItemSummary
 from lms_desktop.school.deadlines import DeadlineSource, has_passed
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
 KINDS = {
     ItemKind.PAGE: (N_("Page"), "page"),
@@ -29,6 +30,7 @@ KINDS = {
     ItemKind.LINK: (N_("Link"), "globe"),
     ItemKind.ASSIGNMENT: (N_("Assignment"), "assignment"),
     ItemKind.QUIZ: (N_("Quiz"), "quiz"),
+    ItemKind.DISCUSSION: (N_("Discussion"), "discussion"),
     ItemKind.SUBHEADING: (N_("Subheading"), "text"),
     ItemKind.SECTION: (N_("Section"), "book"),
 }
@@ -45,6 +47,11 @@ def item_icon(item: PlanItem) -> str:
     """Return the name of an item's icon."""
     is_recording = item.kind is ItemKind.FILE and file_type(item.summary.text) is FileType.MEDIA
     return "video" if is_recording else KINDS[item.kind][1]
+
+
+def work_icon(status: SubmissionStatusRow) -> str:
+    """Return the name of the icon for a student's assignment or discussion."""
+    return "discussion" if status.is_topic else "assignment"
 
 
 @dataclass
@@ -98,7 +105,7 @@ class PlanLabels:
             parts.append(_("nothing to submit"))
         elif course.is_staff and course.students and item.record and not item.archived:
             parts.append(
-                ngettext("{n} submission", "{n} submissions", count).format(n=count)
+                _format_submitted(item, count)
                 if item.is_coursework
                 else _("Read by {read} of {students}").format(read=count, students=course.students)
             )
@@ -160,6 +167,12 @@ class PlanLabels:
 def format_progress(done: int, total: int) -> str:
     """Say how many items a student has done."""
     return _("{done} of {total} done").format(done=done, total=total)
+
+
+def _format_submitted(item: PlanItem, count: int) -> str:
+    if item.kind is ItemKind.DISCUSSION:
+        return ngettext("{n} student has posted", "{n} students have posted", count).format(n=count)
+    return ngettext("{n} submission", "{n} submissions", count).format(n=count)
 
 
 def _describe_material(summary: ItemSummary) -> str:

@@ -40,6 +40,7 @@ class SearchKind(StrEnum):
 
     COURSE = "course"
     ASSIGNMENT = "assignment"
+    DISCUSSION = "discussion"
     MATERIAL = "material"
     ANNOUNCEMENT = "announcement"
     QUESTION = "question"
@@ -101,7 +102,12 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
 
 def index_entries(entries: Sequence[SearchEntry]) -> tuple[IndexedEntry, ...]:
     """Normalise entries once for `find_matches`. This is much slower than a search."""
-    markdown_kinds = (SearchKind.ASSIGNMENT, SearchKind.MATERIAL, SearchKind.ANNOUNCEMENT)
+    markdown_kinds = (
+        SearchKind.ASSIGNMENT,
+        SearchKind.DISCUSSION,
+        SearchKind.MATERIAL,
+        SearchKind.ANNOUNCEMENT,
+    )
     entries = [
         replace(entry, text=item_plain_text(entry.text)) if entry.kind in markdown_kinds else entry
         for entry in entries
@@ -165,8 +171,8 @@ async def _content_entries(session: Session, course: CourseRow, unlisted: set[in
     entries = [_entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)]
     for row in await session.query(list_assignments, course.course):
         if sees_everything or not (row.archived or row.assignment in unlisted):
-            title = row.content.title
-            entries.append(_entry(SearchKind.ASSIGNMENT, row.assignment, course, title, row.content.text))
+            kind = SearchKind.DISCUSSION if row.content.is_topic else SearchKind.ASSIGNMENT
+            entries.append(_entry(kind, row.assignment, course, row.content.title, row.content.text))
     for material in await session.query(list_materials, course.course, session.person.number):
         if sees_everything or not material.archived:
             content = material.content

@@ -68,12 +68,13 @@ class CalendarButton(RowButton):
             gap=0,
             margins=(9, 3, 3, 3),
         )
-        for text, text_tone in ((entry.note, "accent"), (status, tone)):
+        kind = _("Discussion") if entry.row.content.is_topic else ""
+        for text, text_tone in ((kind, ""), (entry.note, "accent"), (status, tone)):
             if text:
                 content.addWidget(label(text, "small", tone=text_tone, wrap=True))
         when = _("{day}, {time}").format(day=format_long_date(due, year=False), time=f"{due:%H:%M}")
         name = ", ".join(
-            filter(None, (title, course.content.title, when, entry.note, *entry.students, status))
+            filter(None, (title, kind, course.content.title, when, entry.note, *entry.students, status))
         )
         super().__init__(f"calendar.entry.{entry.row.assignment}.{entry.due}", name, content)
         self.setToolTip(plain_tooltip(name))

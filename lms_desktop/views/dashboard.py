@@ -23,6 +23,7 @@ from lms_desktop.client.formatting import (
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.messages.threads import ThreadSummary
+from lms_desktop.client.plan_labels import work_icon
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
 from lms_desktop.i18n import N_, _, ngettext
@@ -297,7 +298,7 @@ class TeachingDashboard(DashboardPage):
             f"dashboard.missing.{first.assignment}",
             first.title,
             _subtitle(first.course_title, names),
-            leading=self.course_icon("assignment", first.course),
+            leading=self.course_icon(work_icon(first), first.course),
             trailing=(pill(students, "danger"),),
             accessible_name=_("{title}: no submission from {students} ({names})").format(
                 title=first.title, students=students, names=names
@@ -446,7 +447,7 @@ class StudentDashboard(DashboardPage):
             f"dashboard.due.{item.assignment}",
             item.title,
             _subtitle(item.course_title, due, "" if item.expects_work else _("nothing to submit")),
-            leading=self.course_icon("assignment", item.course),
+            leading=self.course_icon(work_icon(item), item.course),
             trailing=(pill(time_left, tone),) if time_left else (),
             accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),
             wrap=True,

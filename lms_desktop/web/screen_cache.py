@@ -43,7 +43,8 @@ def storable_badges(
     """Return the (text, tone) badges for a copy, which reveals no grade, returned work or exemption."""
     if status is None or (status.released is None and not status.needs_resubmission and not status.exempt):
         return badges
-    return [] if status.submission is None else [(_("Submitted"), "success")]
+    done = _("Posted") if status.is_topic else _("Submitted")
+    return [] if status.submission is None else [(done, "success")]
 
 
 def _marked(element: Element) -> Element | None:

@@ -13,7 +13,7 @@ from lms_desktop.import_export.courses.model import CourseFileError, CourseItem,
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.reader import read_course
 from lms_desktop.import_export.courses.splitting import split_markdown
-from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.school.courses.assignments import GradingType, SubmissionType, TopicMode
 from lms_desktop.text.markdown import content_to_html
 from tests.support.course_exports import (
     DUE_S,
@@ -167,6 +167,79 @@ def test_books_and_subsections_become_subheadings(read: Read, backup: MoodleBack
     model = read(backup.finish())
     assert outline(model) == "General, [Extras], [Chat], Book, [1], [2], 3"
     assert find(model, "Chat").text == "Say hello"
+
+
+def test_forums_become_topics_with_their_points_dates_and_category(read: Read) -> None:
+    backup = moodle_course()
+    backup.section("Forums")
+    dates = {"duedate": DUE_S, "cutoffdate": DUE_S + DAY_S}
+    key = backup.add("forum", "Debate", type="qanda", grade_forum=15, scale=100, assessed=0, **dates)
+    items = "".join(
+        f"<grade_item>{tags(categoryid=category, gradetype=kind)}</grade_item>"
+        for category, kind in ((2, 0), (3, 1))
+    )
+    backup.files[f"activities/forum_{key}/grades.xml"] = f"<book><grade_items>{items}</grade_items></book>"
+    backup.add("forum", "Both", type="general", grade_forum=15, scale=5, assessed=1)
+    backup.add("forum", "Pass", type="general", scale=-4, assessed=3)
+    backup.add("forum", "Chat", module=tags(groupmode=1), type="blog", scale=100, assessed=0)
+    backup.add("hsuforum", "Open Forum", type="general", scale=8, gradetype=1, anonymous=1)
+    backup.add("forum", "Notices", type="news", intro="From your teacher")
+    backup.files["scales.xml"] = f'<scales><scale id="4">{tags(scale="No,Yes")}</scale></scales>'
+    model = read(backup.finish())
+    topics = {
+        item.title: item.assignment for item in model.items if item.assignment and item.assignment.is_topic
+    }
+    assert {title: (topic.points, topic.grading) for title, topic in topics.items()} == {
+        "Debate": (1500, GradingType.POINTS),
+        "Both": (2000, GradingType.POINTS),
+        "Pass": (200, GradingType.COMPLETION),
+        "Chat": (0, GradingType.UNGRADED),
+        "Open Forum": (800, GradingType.POINTS),
+    }
+    debate = topics["Debate"]
+    assert (debate.due, debate.closes) == (DUE_S * 1000, (DUE_S + DAY_S) * 1000)
+    assert debate.topic_mode is TopicMode.HIDDEN_UNTIL_REVEALED
+    assert topics["Chat"].topic_mode is TopicMode.OPEN
+    assert model.scheme.rule_for(find(model, "Debate").plan_id).category == 1
+    assert find(model, "Chat").notes == ("Settings left out: group work.",)
+    assert find(model, "Open Forum").notes == ("Settings left out: anonymous posts.",)
+    assert find(model, "Notices").kind is Kind.PAGE
+    assert "The posts in discussions are not imported." in model.notes
+
+
+def test_a_graded_canvas_topic_keeps_its_grading(read: Read) -> None:
+    assignment = tags(
+        due_at="2026-01-15T21:00:00",
+        points_possible=30,
+        grading_type="points",
+        submission_types="discussion_topic",
+        rubric_identifierref="r",
+        assignment_group_identifierref="Essays",
+    )
+    meta = tags(type="topic", require_initial_post="true", lock_at="2026-01-16T21:00:00")
+    model = read(canvas_course(topic_meta=f"{meta}<assignment>{assignment}</assignment>"))
+    item = find(model, "Forum")
+    assert (item.kind, item.text, item.draft_reason) == (Kind.DISCUSSION, "Say hello.", "")
+    assert item.assignment
+    assert item.rubric
+    topic = item.assignment
+    assert (topic.points, topic.due, topic.closes) == (3000, DUE_S * 1000, (DUE_S + DAY_S) * 1000)
+    assert topic.topic_mode is TopicMode.HIDDEN_UNTIL_REVEALED
+    assert item.rubric.factor.apply(item.rubric.points) == 3000
+    assert model.scheme.rule_for(item.plan_id).category == 1
+    assert item.notes == ("Students had to post first. Here, posts are hidden until you reveal them.",)
+
+
+def test_a_canvas_topic_with_checkpoints_is_due_with_its_first_post(read: Read) -> None:
+    checkpoints = "".join(
+        f'<sub_assignment tag="{tag}">{tags(due_at=due)}</sub_assignment>'
+        for tag, due in (("reply_to_entry", "2026-01-20T21:00:00"), ("reply_to_topic", "2026-01-15T21:00:00"))
+    )
+    assignment = f"{tags(points_possible=2, workflow_state='unpublished')}<sub_assignments>{checkpoints}</sub_assignments>"
+    meta = f"<assignment>{assignment}</assignment>{tags(reply_to_entry_required_count=2)}"
+    item = find(read(canvas_course(topic_meta=meta)), "Forum")
+    assert (item.due, item.published) == (DUE_S * 1000, False)
+    assert item.notes == ("Settings left out: required replies.",)
 
 
 def test_malformed_and_missing_items_do_not_stop_the_others(read: Read, backup: MoodleBackup) -> None:

@@ -115,6 +115,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
     await camera.capture_page("submission-list", window, Route("coursework", card.assignment))
     await capture_tabs(camera, window, "assignment", Route("edit_coursework", card.assignment))
     await capture_tabs(camera, window, "new-quiz", Route("new_quiz", course))
+    await capture_tabs(camera, window, "new-discussion", Route("new_discussion", course))
     await camera.capture_page("new-assignment", window, Route("new_assignment", course))
     await camera.capture_page(
         "read-status", window, Route("read_status", material.material, material.content.title)

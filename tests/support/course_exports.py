@@ -195,7 +195,7 @@ def moodle_course() -> MoodleBackup:
     return backup
 
 
-def canvas_course() -> Files:
+def canvas_course(topic_meta: str = "") -> Files:
     def page(title: str, body: str, state: str = "active") -> str:
         return f'<title>{title}</title><meta name="workflow_state" content="{state}"/><body>{body}'
 
@@ -253,7 +253,10 @@ def canvas_course() -> Files:
             "non_cc_assessments/quiz.xml.qti": question,
             "quiz/assessment_meta.xml": f'<quiz xmlns:xsi="http://a http://b">{quiz}</quiz>',
         },
-        ("forum", "imsdt_xmlv1p1"): {"forum.xml": f"<topic>{tags(text='<p>Say hello.</p>')}</topic>"},
+        ("forum", "imsdt_xmlv1p1"): {
+            "forum.xml": f"<topic>{tags(text='<p>Say hello.</p>')}</topic>",
+            "forum_meta.xml": f"<topicMeta>{topic_meta}</topicMeta>",
+        },
         ("news", "imsdt_xmlv1p1"): {
             "news.xml": f"<topic>{tags(title='News', text='No class')}</topic>",
             "meta.xml": f"<topicMeta>{tags(type='announcement')}</topicMeta>",

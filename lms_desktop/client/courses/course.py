@@ -488,11 +488,13 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
     if status.is_graded:
         return _("graded")
     if status.submission is not None:
-        return _("submitted")
+        return _("posted") if status.is_topic else _("submitted")
     if status.held is not None:
         return _("waiting to be accepted")
     if not status.expects_work:
         return _("nothing to submit")
     if status.is_waived:
         return _("not required")
-    return format_unsubmitted(status.due, zone, now)
+    if status.is_voluntary:
+        return _("optional")
+    return format_unsubmitted(status.due, zone, now, is_topic=status.is_topic)

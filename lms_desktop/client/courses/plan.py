@@ -80,7 +80,7 @@ class PlanItem(NamedTuple):
 
     @property
     def is_coursework(self) -> bool:
-        return self.summary.kind >= ItemKind.ASSIGNMENT
+        return self.summary.kind.is_coursework
 
     @property
     def availability(self) -> Availability:
@@ -126,7 +126,7 @@ class PlanItem(NamedTuple):
         if self.status is None:
             return not self.is_heading
         is_optional = self.status.exempt or self.status.is_waived or not self.status.expects_work
-        return self.is_done or not is_optional
+        return self.is_done or not (is_optional or self.status.is_voluntary)
 
 
 @dataclass(frozen=True)

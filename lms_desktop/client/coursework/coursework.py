@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from typing import Final, Self, cast
 
+from msgspec.structs import replace
+
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import CannotDecryptError
@@ -11,8 +13,10 @@ from lms_desktop.client.records import LoadedRecord, load_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses import assignments
-from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
 from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.courses.plan_items import ItemKind, summarise
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 
 DEFAULT_POINTS: Final = 1000
@@ -37,11 +41,21 @@ class Coursework:
     quiz_draft: LoadedRecord[QuizDraft] | None = None
 
     @classmethod
-    def new(cls, course: int, plan_id: int, zone: str, *, is_quiz: bool) -> Self:
-        """Return a blank item."""
-        return cls(
-            course, plan_id, Assignment("", "", None, 0, zone, 0 if is_quiz else DEFAULT_POINTS), is_quiz
-        )
+    def new(cls, course: int, plan_id: int, zone: str, kind: ItemKind) -> Self:
+        """Return a blank item. A discussion starts ungraded and without a due date."""
+        content = Assignment("", "", None, 0, zone, DEFAULT_POINTS if kind is ItemKind.ASSIGNMENT else 0)
+        if kind is ItemKind.DISCUSSION:
+            content = replace(
+                content,
+                due=NO_DUE_DATE,
+                grading=GradingType.UNGRADED,
+                submission_type=SubmissionType.DISCUSSION,
+            )
+        return cls(course, plan_id, content, kind is ItemKind.QUIZ)
+
+    @property
+    def kind(self) -> ItemKind:
+        return ItemKind.QUIZ if self.is_quiz else summarise(self.content).kind
 
     @property
     def is_new(self) -> bool:

@@ -70,7 +70,8 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
     if entry.exempt:
         return _("Selected students") if entry.selected_only else _("Exempt"), ""
     if entry.submission is not None:
-        return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
+        on_time = _("Posted") if entry.is_topic else _("Submitted")
+        return (_("Late"), "warning") if entry.is_late else (on_time, "")
     if entry.held is not None:
         return _("Rejected") if entry.is_held_rejected else _("After closing"), "warning"
     return _unsubmitted_badge(entry)
@@ -81,9 +82,11 @@ def _unsubmitted_badge(entry: StudentGradeEntry) -> tuple[str, str]:
         return _("Nothing to submit"), ""
     if entry.is_practice:
         return _("Practice"), ""
-    if entry.is_waived:
+    if entry.is_waived or entry.is_voluntary:
         return _("Not required"), ""
-    return (_("Missing"), "danger") if entry.is_missing(now_ms()) else (_("Not submitted"), "")
+    if entry.is_missing(now_ms()):
+        return _("Missing"), "danger"
+    return _("Not posted") if entry.is_topic else _("Not submitted"), ""
 
 
 def format_score(entry: StudentGradeEntry) -> str:

@@ -70,7 +70,7 @@ class StudentDeadline:
         if self.status.is_graded:
             return _("graded")
         if self.status.submission is not None:
-            return _("submitted")
+            return _("posted") if self.status.is_topic else _("submitted")
         if self.status.held is not None:
             return _("waiting to be accepted")
         return self._unsubmitted_summary()
@@ -84,9 +84,9 @@ class StudentDeadline:
             return _("not open yet")
         if not self.accepts_submissions:
             return _("closed")
-        if self.status.is_practice:
+        if self.status.is_practice or self.status.is_voluntary:
             return _("optional")
-        return format_unsubmitted(self.status.due, self.zone, self.now)
+        return format_unsubmitted(self.status.due, self.zone, self.now, is_topic=self.status.is_topic)
 
     def late_policy_text(self) -> str:
         """Explain whether a submission made now would be on time, late or rejected."""

@@ -70,7 +70,7 @@ def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
     deadline = details.deadline
     if deadline.status.needs_resubmission or (deadline.status.held and not details.current_version):
         tone = "warning"
-    elif details.current_version or details.grade or deadline.status.exempt:
+    elif deadline.status.submission or details.grade or deadline.status.exempt:
         tone = "success"
     else:
         is_missing = deadline.accepts_submissions and deadline.status.is_missing(deadline.now)

@@ -3,16 +3,17 @@
 from enum import IntEnum
 from typing import Annotated
 
-from lms_desktop.school.courses.assignments import EXPECTS_WORK_SQL, Assignment, GradingType
+from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
 from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.schema import Database
-from lms_desktop.wire import Since, decode
+from lms_desktop.wire import Since, decode, values_since
 
 
+@values_since(DISCUSSION=2)
 class ItemKind(IntEnum):
     SECTION = 0
     SUBHEADING = 1
@@ -21,6 +22,12 @@ class ItemKind(IntEnum):
     LINK = 4
     ASSIGNMENT = 5
     QUIZ = 6
+    DISCUSSION = 7
+
+    @property
+    def is_coursework(self) -> bool:
+        """Whether it is stored as an assignment."""
+        return self >= ItemKind.ASSIGNMENT
 
 
 class ItemSummary(Row):
@@ -46,6 +53,10 @@ class ItemSummary(Row):
     expects_work: Annotated[bool, Since(2)] = True
 
 
+def _coursework_kind(submission_type: SubmissionType) -> ItemKind:
+    return ItemKind.DISCUSSION if submission_type is SubmissionType.DISCUSSION else ItemKind.ASSIGNMENT
+
+
 def summarise(content: Section | Material | Assignment) -> ItemSummary:
     """Return the summary of a draft's or a published item's content."""
     title = content.title
@@ -55,7 +66,7 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
         )
     if isinstance(content, Assignment):
         return ItemSummary(
-            ItemKind.ASSIGNMENT,
+            _coursework_kind(content.submission_type),
             title,
             due=content.due,
             points=content.points,
@@ -97,16 +108,16 @@ class PlanItemRow(Row):
 def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
     if row.summary is None:
         return row.is_section  # A draft section has no title, but still ends the previous one.
-    is_work = row.summary.kind in (ItemKind.ASSIGNMENT, ItemKind.QUIZ)
+    is_work = row.summary.kind.is_coursework
     return not row.archived and (not is_work or row.record in viewer.assignments)
 
 
 @query(remote=Remote("person", where=_is_listed, blank={"has_overrides": False}))
 def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
     """Return all entries of a course's plan in order."""
-    sql = f"""
+    sql = """
         SELECT p.plan_id, p.record, p.is_section, s.section, a.assignment, a.quiz NOT NULL, r.content,
-            r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes, {EXPECTS_WORK_SQL},
+            r.title, r.due, r.points, r.grading, r.selected_only, r.opens, r.closes, r.submission_type,
             coalesce(m.archived, a.archived), a.closed, d.revision, d.revision <> m.revision,
             EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = p.record)
         FROM school_plan p
@@ -120,10 +131,11 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
     for plan_id, record, is_section, section, assignment, is_quiz, content, *rest in db.execute(
         sql, (person, course)
     ):
-        title, due, points, grading, selected_only, opens, closes, expects_work, *flags = rest
+        title, due, points, grading, selected_only, opens, closes, stored_type, *flags = rest
         summary = None
         if assignment:
-            kind = ItemKind.QUIZ if is_quiz else ItemKind.ASSIGNMENT
+            submission_type = SubmissionType(stored_type)
+            kind = ItemKind.QUIZ if is_quiz else _coursework_kind(submission_type)
             summary = ItemSummary(
                 kind,
                 title,
@@ -133,7 +145,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
                 selected_only=bool(selected_only),
                 opens=opens,
                 closes=closes,
-                expects_work=bool(expects_work),
+                expects_work=submission_type.expects_work,
             )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))

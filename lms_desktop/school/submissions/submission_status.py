@@ -145,6 +145,21 @@ class SubmissionStatusRow(Row):
         return self.submission_type.expects_work
 
     @property
+    def is_topic(self) -> bool:
+        """Whether it is a class discussion. The student's first post is then their `submission`."""
+        return self.submission_type is SubmissionType.DISCUSSION
+
+    @property
+    def is_ungraded_topic(self) -> bool:
+        """Whether it is a discussion whose posts do not wait for a grade."""
+        return self.is_topic and self.grading is GradingType.UNGRADED
+
+    @property
+    def is_voluntary(self) -> bool:
+        """Whether it is an ungraded discussion without a due date, which is not a task."""
+        return self.is_ungraded_topic and self.due == deadlines.NO_DUE_DATE
+
+    @property
     def is_assigned(self) -> bool:
         """False if the work is known to be for other students only."""
         return not (self.selected_only and self.exempt) or self.is_selection_unreadable
@@ -198,7 +213,7 @@ class SubmissionStatusRow(Row):
 
         With nothing to submit, only its due date or a grade can end that, so it needs a due date.
         """
-        if self.is_inactive or self.availability.has_closed(now):
+        if self.is_inactive or self.is_voluntary or self.availability.has_closed(now):
             return False
         if self.expects_work:
             return self.is_outstanding or self.needs_resubmission
@@ -208,7 +223,8 @@ class SubmissionStatusRow(Row):
     @property
     def needs_grading(self) -> bool:
         """Whether the current submission is ungraded and the student is not exempt."""
-        return self.submission is not None and self.graded_submission != self.submission and not self.exempt
+        is_ungraded = self.submission is not None and self.graded_submission != self.submission
+        return is_ungraded and not (self.exempt or self.is_ungraded_topic)
 
     @property
     def is_graded(self) -> bool:
@@ -295,6 +311,11 @@ HELD_SQL = f"""w.held AND NOT EXISTS (
 ADMITTED_SQL = "(NOT s.rejection OR s.accepted_at NOT NULL)"
 """Whether submission ``s`` was accepted by its rule, or by staff after it was rejected."""
 _PRACTICE = f"(a.quiz IS NOT NULL AND r.grading = {GradingType.UNGRADED:d})"
+_UNGRADED_TOPIC = (
+    f"(r.submission_type = {SubmissionType.DISCUSSION:d} AND r.grading = {GradingType.UNGRADED:d})"
+)
+_VOLUNTARY = f"({_UNGRADED_TOPIC} AND r.due = {deadlines.NO_DUE_DATE})"
+_AWAITS_GRADES = f"((a.quiz IS NULL OR r.points > 0) AND NOT {_UNGRADED_TOPIC})"
 _HAS_VERSION_2 = "(SELECT rules_version >= 2 FROM school_settings)"
 """Until then, added fields keep their defaults, so that older apps can read the rows."""
 _IS_PRACTICE = f"{_PRACTICE} AND {_HAS_VERSION_2} AS is_practice"
@@ -482,7 +503,7 @@ def list_missing_submissions(
 _LATE = f"""
         e.active AND NOT a.archived AND NOT k.archived
         AND s.timestamp > r.due AND {_GRADED} IS NOT t.submission
-        AND (a.quiz IS NULL OR r.points > 0) {_TAUGHT}
+        AND {_AWAITS_GRADES} {_TAUGHT}
 """
 
 
@@ -571,7 +592,7 @@ JOIN school_people p ON p.person = e.student
 LEFT JOIN school_assignments a ON a.course = e.course AND NOT a.archived AND NOT EXISTS (
     SELECT 1 FROM school_revisions r
     LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
-    WHERE r.revision = a.revision AND ({EXEMPT_SQL} OR {_PRACTICE} OR NOT {EXPECTS_WORK_SQL}))
+    WHERE r.revision = a.revision AND ({EXEMPT_SQL} OR {_PRACTICE} OR {_VOLUNTARY} OR NOT {EXPECTS_WORK_SQL}))
 LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
 WHERE e.active AND {{where}}
 GROUP BY e.course, e.student ORDER BY {{order}}
@@ -609,7 +630,7 @@ SELECT {_COURSE}, k.title AS course_title, a.assignment, r.title, r.due, {_IS_PR
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     count(t.submission) AS submitted,
     sum(t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND NOT {EXEMPT_SQL}
-        AND (a.quiz IS NULL OR r.points > 0)) AS to_grade,
+        AND {_AWAITS_GRADES}) AS to_grade,
     sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
 FROM school_courses c
 JOIN school_revisions k ON k.revision = c.revision

@@ -1,4 +1,4 @@
-"""Edits an assignment with its rubric and tests."""
+"""Edits an assignment or a discussion with its rubric and tests."""
 
 from contextlib import suppress
 from functools import partial
@@ -20,7 +20,7 @@ from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.views.courses.form_dialog import format_unpublished_message, notify_published
 from lms_desktop.views.courses.publishing import notify_drafted
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
-from lms_desktop.views.coursework.forms import SubmissionForm
+from lms_desktop.views.coursework.forms import SubmissionForm, TopicForm
 from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
 from lms_desktop.views.grade_changes.preview import confirm_publication
 from lms_desktop.views.grading.rubric_editor import RubricForm
@@ -37,8 +37,8 @@ class AssignmentEditor(CourseworkEditor):
         work = data.work
         is_published = data.work.row is not None
         self._has_tests = isinstance(data.suite, str) or bool(data.suite.cases)  # perhaps unreadable ones
-        self._settings = SubmissionForm(self, self.context, work, has_tests=self._has_tests)
-        self.add_settings(_("Submission"), self._settings)
+        self._settings = self._create_settings()
+        self.add_settings(_("Posts") if work.content.is_topic else _("Submission"), self._settings)
         # Saving the tests updates the rubric, so they are last.
         self._parts: dict[Tab, RubricForm | SuiteForm] = {}
         if isinstance(data.rubric, str):
@@ -58,7 +58,7 @@ class AssignmentEditor(CourseworkEditor):
                 )
         if isinstance(data.suite, str):
             tabs.fill_scrolling(Tab.TESTS, Banner(data.suite, "danger"), None)
-        else:
+        elif not work.content.is_topic:
             self._parts[Tab.TESTS] = SuiteForm(
                 self, self.context, work.course, work.content, data.suite, is_published=is_published
             )
@@ -66,11 +66,21 @@ class AssignmentEditor(CourseworkEditor):
         self.autosave(*self._parts.values())
         self.details.points.textChanged.connect(self._follow_points)
         self.details.grading.currentIndexChanged.connect(self._follow_points)
-        self._settings.type_changed.connect(self._on_type_changed)
-        self._settings.type_chosen.connect(self._suggest_grading)
         if Tab.TESTS in self._parts:
             self._autosaves[self._parts[Tab.TESTS]].changed.connect(self._keep_edited_tests)
         self._follow_points()
+
+    def _create_settings(self) -> SubmissionForm | TopicForm:
+        if self.work.content.is_topic:
+            return TopicForm(self.work)
+        form = SubmissionForm(self, self.context, self.work, has_tests=self._has_tests)
+        form.type_changed.connect(self._on_type_changed)
+        form.type_chosen.connect(self._suggest_grading)
+        return form
+
+    @property
+    def _expects_work(self) -> bool:
+        return isinstance(self._settings, TopicForm) or self._settings.submission_type.expects_work
 
     async def _load_grades(self, rubric: RubricForm) -> None:
         rubric.show_effects_on(await load_grading_list(self.session, assignment=self.work.record))
@@ -82,17 +92,18 @@ class AssignmentEditor(CourseworkEditor):
             self._update_tabs()
 
     def _on_type_changed(self) -> None:
-        self.details.set_expects_work(self._settings.submission_type.expects_work)
+        self.details.set_expects_work(self._expects_work)
         self._update_tabs()
 
     def _suggest_grading(self) -> None:
         if not self._edited_parts():  # Ungraded work has no rubric.
-            self.details.suggest_grading(self._settings.submission_type.expects_work)
+            self.details.suggest_grading(self._expects_work)
 
     def _update_tabs(self) -> None:
+        is_program = isinstance(self._settings, SubmissionForm) and self._settings.asks_for_program
         applies = {
             Tab.RUBRIC: self.details.grading.currentIndex() == GradingType.POINTS,
-            Tab.TESTS: self._has_tests or self._settings.asks_for_program,
+            Tab.TESTS: self._has_tests or is_program,
         }
         self.hidden_tabs = tuple(tab for tab in applies if not applies[tab])
         self.tabs.hide_empty(*self.hidden_tabs)

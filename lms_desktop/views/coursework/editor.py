@@ -194,7 +194,7 @@ class CourseworkEditor(QWidget):
     def autosave(self, *forms: QWidget) -> None:
         """Keep the input of these forms as a local autosave."""
         work = self.work
-        key = ("quiz" if work.is_quiz else "assignment") if work.is_new else work.plan_id
+        key = work.kind.name.lower() if work.is_new else work.plan_id
         for form in forms:
             self._autosaves[form] = autosave = FormAutosave(form, self.context, f"{work.course}/{key}")
             autosave.changed.connect(self.update_bar)

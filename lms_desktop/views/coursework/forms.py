@@ -17,7 +17,14 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, SubmissionType
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    GradingType,
+    RequiredFile,
+    SubmissionType,
+    TopicMode,
+)
+from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
 from lms_desktop.text.tex_text import replace_tex
@@ -52,8 +59,9 @@ class DetailsForm(QWidget):
         old = work.content
         self._has_optional_points = work.is_quiz and work.row is None
         self.title = line_edit("coursework.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
-        self.text = ContentEditor(context, work.course, "coursework.text", _("Instructions"), old.text)
-        self.text.field.setPlaceholderText(_("Instructions"))
+        text_title = _("Prompt") if old.is_topic else _("Instructions")
+        self.text = ContentEditor(context, work.course, "coursework.text", text_title, old.text)
+        self.text.field.setPlaceholderText(text_title)
         self.files = FilesField(host, "coursework.file", _("Attachments"), old.files)
         due_title = _("Due date ({zone} time)").format(zone=self._zone)
         self.due = OptionalDueDateEdit("coursework.due", due_title, self._zone, old.due or None)
@@ -65,6 +73,9 @@ class DetailsForm(QWidget):
             "coursework.closes", _("Closes"), self._zone, old.closes, self._suggest_closing
         )
         self.closes.setToolTip(_("After that, only students with an extension can submit."))
+        if old.is_topic:
+            self.opens.setToolTip(_("Until then, students can read the prompt but cannot post."))
+            self.closes.setToolTip(_("After that, only students with an extension can post."))
         self.due_notice = DueDateNotice(self.due, "", self.updateGeometry, self.closes)
         points = old.points or (0 if work.is_quiz else DEFAULT_POINTS)
         self.points = line_edit(
@@ -92,7 +103,7 @@ class DetailsForm(QWidget):
         columns.setStretch(0, 3)
         columns.setStretch(1, 1)
         self.setLayout(columns)
-        self.files.setVisible(not work.is_quiz or old.files is not None)
+        self.files.setVisible(work.kind is ItemKind.ASSIGNMENT or old.files is not None)
         grading.setVisible(not work.is_quiz)
         self._is_grading_suggested = False
         self.set_expects_work(old.expects_work)
@@ -230,6 +241,39 @@ class SubmissionForm(QWidget):
         return replace(
             content, submission_type=kind, required_files=files, required_files_only=only, max_bytes=max_bytes
         )
+
+
+class TopicForm(QWidget):
+    """When classmates can read a student's post."""
+
+    def __init__(self, work: Coursework) -> None:
+        super().__init__()
+        self.setObjectName("coursework.settings")
+        choices = {
+            TopicMode.OPEN: (_("Open"), _("Classmates can read each post at once.")),
+            TopicMode.APPROVE_FIRST: (
+                _("Approve first"),
+                _("Classmates can read a post once you approve it."),
+            ),
+            TopicMode.HIDDEN_UNTIL_REVEALED: (
+                _("Hidden until revealed"),
+                _("Students write without seeing their classmates' posts, until you reveal them."),
+            ),
+        }
+        self._modes: dict[TopicMode, QRadioButton] = {}
+        column = vbox(gap=4)
+        for mode, (name, explanation) in choices.items():
+            self._modes[mode] = named(QRadioButton(name), f"coursework.{mode.name.lower()}", name)
+            self._modes[mode].setAccessibleDescription(explanation)
+            column.addWidget(self._modes[mode])
+            column.addLayout(vbox(label(explanation, "small", wrap=True), margins=(28, 0, 0, 6)))
+        self.setLayout(column)
+        self._modes[work.content.topic_mode].setChecked(True)
+
+    def apply(self, content: Assignment) -> Assignment:
+        """Return `content` with the chosen mode."""
+        mode = next(mode for mode, choice in self._modes.items() if choice.isChecked())
+        return replace(content, topic_mode=mode)
 
 
 class QuizSettingsForm(SettingsFields):

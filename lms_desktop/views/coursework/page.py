@@ -25,6 +25,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.coursework.actions import CourseworkActions
@@ -50,13 +51,20 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import attach_lazy_menu
 from lms_desktop.views.widgets.notifications import ToastAction
 
+_NEW_TITLES = {
+    ItemKind.ASSIGNMENT: N_("New assignment"),
+    ItemKind.QUIZ: N_("New quiz"),
+    ItemKind.DISCUSSION: N_("New discussion"),
+}
+
 
 class CourseworkPage(Page):
     """Everything about one assignment or quiz, in tabs. Teaching assistants get no editing tabs.
 
     The route "coursework" has a course as `key` and a plan ID as `item`, or only an assignment's ID as `key`.
-    "edit_coursework" opens its Details. "new_assignment" and "new_quiz" have a course, and optionally
-    a `Placement`. "quiz_question" has a published quiz as `key` and the index of a question to select.
+    "edit_coursework" opens its Details. "new_assignment", "new_quiz" and "new_discussion" have a course, and
+    optionally a `Placement`. "quiz_question" has a published quiz as `key` and the index of a question to
+    select.
     """
 
     reload_on = (
@@ -140,7 +148,9 @@ class CourseworkPage(Page):
         if self.work is not None and (self.work.draft or self.work.quiz_draft):
             return None
         if is_new:
-            return Coursework.new(course, item, self.context.zone, is_quiz=route.name == "new_quiz")
+            return Coursework.new(
+                course, item, self.context.zone, ItemKind[route.name.removeprefix("new_").upper()]
+            )
         raise InvalidInputError(
             _("This item is not available."), hint=_("It was deleted, or is still syncing.")
         )
@@ -196,7 +206,7 @@ class CourseworkPage(Page):
 
     def _show_header(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
         zone = self.context.zone
-        self._title.setText(work.content.title or (_("New quiz") if work.is_quiz else _("New assignment")))
+        self._title.setText(work.content.title or _(_NEW_TITLES[work.kind]))
         self._summary.setText("  ·  ".join([course.content.title, *_list_facts(work, zone)]))
         self._notice.set_message(_find_warning(work, course, data), "warning")
         text, tone = _describe_state(work, zone)
@@ -204,7 +214,7 @@ class CourseworkPage(Page):
         self._state.setText(text)
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
-        has_workspaces = work.content.expects_work and not work.is_quiz
+        has_workspaces = work.content.expects_work and work.kind is ItemKind.ASSIGNMENT
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
         self._grade.setVisible(work.row is not None and not _is_practice(work))
         self._more.setVisible(work.row is not None or (data is not None and not work.is_new))

@@ -80,7 +80,7 @@ class PlanActions:
         elif kind in _DIALOGS:
             self._open_dialog(_DIALOGS[kind], place, None)
         else:
-            name = "new_quiz" if kind is ItemKind.QUIZ else "new_assignment"
+            name = f"new_{kind.name.lower()}"
             self._context.navigate(Route(name, self._course, self._plan.course.content.title, place))
 
     def add_files(self, paths: Sequence[Path], place: Placement) -> None:

@@ -388,6 +388,8 @@ class PlanPage(Page):
 
     def _fill_add_menu(self, place: Placement, menu: QMenu) -> None:
         for kind, (name, icon_name) in KINDS.items():
+            if not self.session.supports(kind):
+                continue
             if kind is ItemKind.SUBHEADING:
                 menu.addSeparator()
             menu.addAction(icon(icon_name), _(name), partial(self._add, kind, place))

@@ -35,6 +35,7 @@ KIND_LABELS = {
     InboxKind.CLASS_ANSWER: (N_("Answer"), "accent"),
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
     InboxKind.ASSIGNMENT: (N_("Assignment"), "accent"),
+    InboxKind.DISCUSSION: (N_("Discussion"), "accent"),
     InboxKind.MATERIAL: (N_("Material"), ""),
     InboxKind.REJECTED: (N_("Rejected"), "danger"),
     InboxKind.REJECTED_WORK: (N_("Rejected"), "danger"),
@@ -61,7 +62,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
     """Return the page that an inbox item opens, or None if it opens its notice or the sync status."""
     course = Route("course", item.course, item.subtitle)
     match item.kind:
-        case InboxKind.ASSIGNMENT | InboxKind.MATERIAL if not item.number:
+        case InboxKind.ASSIGNMENT | InboxKind.DISCUSSION | InboxKind.MATERIAL if not item.number:
             return course
         case InboxKind.GRADE_CONFLICT if not item.number:
             return Route("gradebook", item.course, item.subtitle)
@@ -74,6 +75,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
     grading = Route("grading", item.number, item.subtitle, item.student)
     return {
         InboxKind.ASSIGNMENT: assignment,
+        InboxKind.DISCUSSION: assignment,
         InboxKind.FEEDBACK: assignment,
         InboxKind.MATERIAL: Route("material", item.number, item.subtitle, item.course),
         InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),

@@ -23,6 +23,7 @@ VISIBLE_ROWS = 9
 KIND_LABELS = {
     api.SearchKind.COURSE: (N_("Course"), "book"),
     api.SearchKind.ASSIGNMENT: (N_("Assignment"), "assignment"),
+    api.SearchKind.DISCUSSION: (N_("Discussion"), "discussion"),
     api.SearchKind.MATERIAL: (N_("Material"), "file"),
     api.SearchKind.ANNOUNCEMENT: (N_("Announcement"), "inbox"),
     api.SearchKind.QUESTION: (N_("Question"), "question"),
@@ -146,9 +147,9 @@ def route_for_entry(entry: api.SearchEntry, role: Role) -> Route:
     match entry.kind:
         case api.SearchKind.MATERIAL:
             return Route("material", entry.number, entry.course_title, entry.course)
-        case api.SearchKind.ASSIGNMENT if role == Role.STUDENT:
+        case api.SearchKind.ASSIGNMENT | api.SearchKind.DISCUSSION if role == Role.STUDENT:
             return Route("assignment", entry.number, entry.course_title)
-        case api.SearchKind.ASSIGNMENT if entry.is_staff:
+        case api.SearchKind.ASSIGNMENT | api.SearchKind.DISCUSSION if entry.is_staff:
             return Route("coursework", entry.number, entry.course_title)
         case api.SearchKind.QUESTION | api.SearchKind.ANSWER if role == Role.STUDENT:
             return Route("questions", 0, "", entry.number)

@@ -44,6 +44,7 @@ PAGES = {
     "edit_coursework": ("coursework.page", "CourseworkPage"),
     "new_assignment": ("coursework.page", "CourseworkPage"),
     "new_quiz": ("coursework.page", "CourseworkPage"),
+    "new_discussion": ("coursework.page", "CourseworkPage"),
     "item_bank": ("courses.course_page", "CoursePage"),
     "read_status": ("courses.submission_list", "ReadStatusPage"),
     "announcements": ("courses.announcements", "AnnouncementsPage"),

@@ -9,6 +9,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
+from lms_desktop.client.plan_labels import work_icon
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -165,9 +166,9 @@ class GradesPage(Page):
         clear_layout(self._detail)
         status = details.deadline.status
         open_button = button(
-            _("&Open assignment"),
+            _("&Open discussion") if status.is_topic else _("&Open assignment"),
             "grades.open",
-            icon_name="assignment",
+            icon_name=work_icon(status),
             on_click=lambda: self.context.navigate(
                 Route("assignment", status.assignment, status.course_title)
             ),
@@ -191,7 +192,9 @@ def _ungraded_card(details: AssignmentDetails) -> Card:
         text = deadline.held_text()
     elif deadline.status.is_practice:
         text = _("Practice quizzes are not graded.")
-    elif details.current_version:
+    elif deadline.status.is_ungraded_topic:
+        text = _("This discussion is not graded.")
+    elif deadline.status.submission is not None:
         text = _("Your grade will appear here once it is released.")
     elif deadline.status.exempt:
         text = deadline.late_policy_text()

@@ -91,7 +91,7 @@ async def show(app: App) -> Element:
                 groups.setdefault(_period(status.due, now, zone), []).append(
                     entry(status, due, "quiz", badge, pill(_("At school")))
                     if status.assignment in quizzes
-                    else entry(status, due, "assignment", badge)
+                    else entry(status, due, "discussion" if status.is_topic else "assignment", badge)
                 )
         content = [rows(*group) for group in groups.items()]
         nothing = empty("check-circle", _("Nothing is due right now."))

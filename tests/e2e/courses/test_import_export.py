@@ -4,6 +4,7 @@ import asyncio
 import tempfile
 import zipfile
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -23,14 +24,24 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.session import Session
-from lms_desktop.import_export.courses.model import MODEL_FILE
+from lms_desktop.import_export.courses.model import MODEL_FILE, Kind
 from lms_desktop.import_export.report import ImportStatus
+from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.materials import list_materials
+from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import COURSE, Classroom, sign_in
-from tests.support.course_exports import DUE_S, canvas_course, moodle_course, pack, png, quiz_slots
+from tests.support.course_exports import (
+    DUE_S,
+    MoodleBackup,
+    canvas_course,
+    moodle_course,
+    pack,
+    png,
+    quiz_slots,
+)
 from tests.support.disk_scan import find_secrets
 
 
@@ -208,6 +219,48 @@ def test_the_standard_part_of_an_export_has_whatever_was_not_reported(
                 map(Path.read_bytes, (Path(file.path) for file in item.files))
             )
             assert item.draft_reason or b"SECRET" not in content
+
+    asyncio.run(scenario())
+
+
+def forum_export(folder: Path) -> Path:
+    backup = MoodleBackup()
+    backup.section("Week 1")
+    backup.add("forum", "Debate", intro="Was Rome right?", type="qanda", grade_forum=15, duedate=DUE_S)
+    return pack(folder / "forum.mbz", backup.finish())
+
+
+def test_a_topic_survives_an_export(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        omar = classroom.instructor
+        path = tmp_path / "out.imscc"
+        first = await import_new(omar, forum_export(tmp_path))
+        report = await export_course(omar, course=first, path=path)
+        assert "points, when posts are shown, due date" in report.rows[-1].notes[0]
+        (original,) = await omar.query(list_assignments, first)
+        (copied,) = await omar.query(list_assignments, await import_new(omar, path))
+        assert copied.content == original.content
+        assert (copied.content.is_topic, copied.content.points) == (True, 1500)
+        with zipfile.ZipFile(path) as archive:
+            files = {name: archive.read(name) for name in archive.namelist() if name != MODEL_FILE}
+        standard = (await read(pack(path, files))).model.items[-1]
+        assert (standard.kind, standard.text) == (Kind.DISCUSSION, "Was Rome right?")
+
+    asyncio.run(scenario())
+
+
+def test_a_topic_becomes_a_page_until_the_school_is_updated(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        omar = classroom.instructor
+        export = await read(forum_export(tmp_path))
+        with patch.object(omar, "rules_version", 1):
+            importer = CourseImport(omar, classroom.course, export)
+            row = (await importer.preview()).rows[-1]
+            await importer.run(ImportOptions())
+        assert row.cells == ("Debate", "Page")
+        assert "every computer to be updated. Settings left out: grading." in " ".join(row.notes)
+        page = (await load_plan(omar, classroom.course)).items[-1]
+        assert (page.title, page.kind) == ("Debate", ItemKind.PAGE)
 
     asyncio.run(scenario())
 
