@@ -53,9 +53,7 @@ class StudentOverview:
     announcements: Sequence[AnnouncementRow]
     pending_rewraps: Sequence[PendingRewrapRow]
     practice: Sequence[SubmissionStatusRow] = ()
-    topics: Sequence[
-        SubmissionStatusRow
-    ] = ()  # Open discussions that are not in `due`, and have no post yet.
+    topics: Sequence[SubmissionStatusRow] = ()  # Voluntary discussions in which they have not posted.
     colours: CourseColours = field(default_factory=dict)
 
     @property

@@ -235,7 +235,8 @@ def test_a_canvas_topic_with_checkpoints_is_due_with_its_first_post(read: Read) 
         f'<sub_assignment tag="{tag}">{tags(due_at=due)}</sub_assignment>'
         for tag, due in (("reply_to_entry", "2026-01-20T21:00:00"), ("reply_to_topic", "2026-01-15T21:00:00"))
     )
-    assignment = f"{tags(points_possible=2, workflow_state='unpublished')}<sub_assignments>{checkpoints}</sub_assignments>"
+    assignment = tags(points_possible=2, workflow_state="unpublished")
+    assignment += f"<sub_assignments>{checkpoints}</sub_assignments>"
     meta = f"<assignment>{assignment}</assignment>{tags(reply_to_entry_required_count=2)}"
     item = find(read(canvas_course(topic_meta=meta)), "Forum")
     assert (item.due, item.published) == (DUE_S * 1000, False)

@@ -105,7 +105,9 @@ class _Exporter:
         self._quizzes: dict[int, QuizDraft] = {}  # by plan ID
         self._stable_ids: dict[int, int] = {}
         self._images: dict[str, str] = {}
-        self._notes = [_("People, their work and grades, messages and tutor settings are not exported.")]
+        self._notes = [
+            _("People, their work, posts and grades, messages and tutor settings are not exported.")
+        ]
 
     async def on_disk(self, operation: Callable[..., object], *arguments: object) -> None:
         await asyncio.wrap_future(self._disk.submit(operation, *arguments))

@@ -19,7 +19,7 @@ from lms_desktop.school.courses.materials import Link, PageText
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.schema import Title
-from lms_desktop.wire import Number
+from lms_desktop.wire import Number, values_since
 
 MAX_ITEMS: Final = 5_000
 MODEL_FILE: Final = "lms-desktop/course.json"
@@ -30,6 +30,7 @@ class CourseFileError(UserFacingError):
     """An export, or one item in it, cannot be read."""
 
 
+@values_since(DISCUSSION=2)
 class Kind(StrEnum):
     """What an item becomes. `OTHER` has no equivalent and is always skipped."""
 

@@ -250,7 +250,7 @@ class TopicForm(QWidget):
         super().__init__()
         self.setObjectName("coursework.settings")
         choices = {
-            TopicMode.OPEN: (_("Open"), _("Classmates can read each post at once.")),
+            TopicMode.OPEN: (_("Open to the class"), _("Classmates can read each post at once.")),
             TopicMode.APPROVE_FIRST: (
                 _("Approve first"),
                 _("Classmates can read a post once you approve it."),

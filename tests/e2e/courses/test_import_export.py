@@ -243,7 +243,7 @@ def test_a_topic_survives_an_export(classroom: Classroom, tmp_path: Path) -> Non
         assert (copied.content.is_topic, copied.content.points) == (True, 1500)
         with zipfile.ZipFile(path) as archive:
             files = {name: archive.read(name) for name in archive.namelist() if name != MODEL_FILE}
-        standard = (await read(pack(path, files))).model.items[-1]
+        _section, standard, *_files = (await read(pack(path, files))).model.items
         assert (standard.kind, standard.text) == (Kind.DISCUSSION, "Was Rome right?")
 
     asyncio.run(scenario())
