@@ -405,7 +405,11 @@ class Decryptor:
             for student, row in zip(students, rows, strict=True)
         }
 
-    async def _check_pins(self, device: bytes, course: int, keys: Sequence[StaffKeyRow]) -> None:
+    async def pinned_signers(self) -> tuple[bytes, ...] | None:
+        """Return the signing keys of the staff whom a paired device trusts, or None on a school computer."""
+        return None if self._pinned_device is None else (await self._load_pins(self._pinned_device)).signers
+
+    async def _load_pins(self, device: bytes) -> StaffPins:
         rows = await self._link.query(get_device_pins, self._person, device)
         try:
             pins = StaffPins.parse(rows[0].pins if rows else b"")
@@ -413,6 +417,10 @@ class Decryptor:
             raise UntrustedKeyError from error
         if not pins.verify(self._cluster_id + device, self._keys.signing.public):
             raise UntrustedKeyError
+        return pins
+
+    async def _check_pins(self, device: bytes, course: int, keys: Sequence[StaffKeyRow]) -> None:
+        pins = await self._load_pins(device)
         for row in keys:
             key = CourseKey(self._cluster_id, row.group or course, row.generation, row.public)
             if not pins.trusts(key, row.signature):
@@ -488,7 +496,7 @@ class Decryptor:
         if isinstance(key, CannotDecryptError):
             return key
         try:
-            return self._decrypt_content(
+            return self.decrypt_content(
                 self._unwrap_item_key(row.staff_wrapped_key, key, row, kind.TYPE), row, kind
             )
         except CannotDecryptError as error:
@@ -519,14 +527,14 @@ class Decryptor:
 
     def decrypt_as_student(self, row: EncryptedRow, kind: type[C]) -> C:
         """Decrypt a row with the signed-in student's key and decode it as `kind`."""
-        return self._decrypt_content(self.item_key_as_student(row, kind.TYPE), row, kind)
+        return self.decrypt_content(self.item_key_as_student(row, kind.TYPE), row, kind)
 
     def decrypt_public(self, row: EncryptedRow, kind: type[C]) -> C:
         """Decode an item whose key was disclosed to everyone."""
         key = row.student_wrapped_key
         if key is None or key == ERASED_CIPHERTEXT:
             raise ContentErasedError
-        return self._decrypt_content(key, row, kind)
+        return self.decrypt_content(key, row, kind)
 
     def decrypt_all_as_student(
         self, rows: Sequence[EncryptedRow], kind: type[C]
@@ -594,7 +602,7 @@ class Decryptor:
     ) -> OverrideContent | UpdateRequiredError | None:
         for wrapped_key, key in wrapped_keys:
             try:
-                return self._decrypt_content(
+                return self.decrypt_content(
                     self._unwrap_item_key(wrapped_key, key, row, OVERRIDE), row, OverrideContent
                 )
             except UpdateRequiredError as error:
@@ -613,7 +621,8 @@ class Decryptor:
                 str(error), hint=_("Contact your instructor or an administrator.")
             ) from error
 
-    def _decrypt_content(self, item_key: bytes, row: EncryptedRow, kind: type[C]) -> C:
+    def decrypt_content(self, item_key: bytes, row: EncryptedRow, kind: type[C]) -> C:
+        """Decrypt a row with its item key and decode it as `kind`."""
         try:
             return decode(kind, decrypt_item(item_key, row.ciphertext, encryption_context(row, kind.TYPE)))
         except WireError as error:

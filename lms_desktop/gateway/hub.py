@@ -41,6 +41,7 @@ _STUDENT_AREAS: Final = (
     | Changes.SUBMISSIONS
     | Changes.GRADES
     | Changes.PROGRESS
+    | Changes.DISCUSSIONS
     | Changes.TUTOR
     | Changes.SCHOOL
 )

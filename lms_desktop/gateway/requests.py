@@ -33,6 +33,8 @@ from lms_desktop.school.courses.announcements import AnnouncementSeen
 from lms_desktop.school.courses.assignments import AssignmentSeen, get_assignment
 from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.courses.materials import MaterialRead
+from lms_desktop.school.discussions.moderation import TopicPostReport
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit, TopicRepliesSeen
 from lms_desktop.school.grading.grades import GradeSeen
 from lms_desktop.school.home_access.devices import DeviceRevoke
 from lms_desktop.school.home_access.gateway import (
@@ -69,8 +71,13 @@ COMMANDS: Final = frozenset(
         DeviceRevoke,
         RejectionSeen,
         UnsentWorkReport,
+        TopicPost,
+        TopicPostEdit,
+        TopicPostReport,
+        TopicRepliesSeen,
     )
 )
+_READABLE_KINDS: Final = (TutorExchange.KIND, TopicPost.KIND, TopicPostEdit.KIND)
 MAX_ARGUMENT_BYTES: Final = 256 << 10
 MIN_UPLOAD_COST: Final = 64 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
@@ -157,7 +164,7 @@ class StudentRequests:
         register(local.Submit, self._submit)
         register(local.ListOutbox, self._list_outbox)
         register(local.GetEnvelope, self._get_envelope)
-        register(local.GetCommand, self._get_own_exchange)
+        register(local.GetCommand, self._get_own_command)
         register(local.GetCommandResult, self._call_as_author)
         register(local.GetReceipt, self._get_receipt)
         register(PutPiece, self._put_piece)
@@ -355,15 +362,15 @@ class StudentRequests:
 
     # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
 
-    async def _get_own_exchange(self, request: local.GetCommand) -> bytes | None:
-        """Every log entry but the student's own exchanges looks like an erased one."""
+    async def _get_own_command(self, request: local.GetCommand) -> bytes | None:
+        """Every log entry but the student's own exchanges and posts looks like an erased one."""
         require(self._download_bytes.take(0), Refusal.QUOTA)
         raw = await self._call(request)
         if raw is None:
             return None
         self._download_bytes.charge(len(raw))
         envelope = Envelope.parse(raw)
-        return raw if envelope.author == self.student and envelope.kind == TutorExchange.KIND else None
+        return raw if envelope.author == self.student and envelope.kind in _READABLE_KINDS else None
 
     async def _tutor_state(self, request: local.GetTutorState) -> local.TutorState:
         await self._require_visible(get_course, request.course, self.student)

@@ -92,6 +92,13 @@ MAX_THREADS = 500
 MAX_POSTS = 200
 """Follow-up posts by the student in one thread. Staff replies are not counted."""
 MAX_POST_LENGTH = 8_000
+MAX_TOPIC_POST_LENGTH = 6_000
+MAX_TOPIC_POST_BYTES = 24_616
+"""The longest post in any script, after padding and encryption."""
+MAX_STUDENT_TOPIC_VERSIONS = 100
+"""Posts, replies and edits per student and topic."""
+MAX_STAFF_TOPIC_VERSIONS = 2_000
+MAX_TOPIC_KEYS = 1_000
 MAX_CITATIONS = 8
 MAX_QUOTE_LENGTH = 800
 MAX_EXCHANGES_PER_QUERY = 100

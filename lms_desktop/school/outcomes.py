@@ -141,6 +141,15 @@ class Outcome(IntEnum):
     UNKNOWN_REPLY = 145
     PRIVATE_THREAD = 200
 
+    # Class discussions.
+    NOT_A_TOPIC = 210
+    UNKNOWN_POST = 211
+    TOPIC_NOT_OPEN = 212
+    TOPIC_LOCKED = 213
+    MUTED = 214
+    TOO_MANY_TOPIC_POSTS = 215
+    POST_HIDDEN = 216
+
     # Devices.
     DEVICE_NOT_ALLOWED = 480
     TOO_MANY_DEVICES = 481
@@ -289,6 +298,13 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.PRIVATE_THREAD: N_(
         "A thread that staff started cannot be shared with the class. Post an announcement instead."
     ),
+    Outcome.NOT_A_TOPIC: N_("This assignment is not a discussion."),
+    Outcome.UNKNOWN_POST: N_("Post not found in this discussion."),
+    Outcome.TOPIC_NOT_OPEN: N_("This discussion is not open yet. Try again after its opening date."),
+    Outcome.TOPIC_LOCKED: N_("This discussion is locked. Ask your instructor if you still need to post."),
+    Outcome.MUTED: N_("Your instructor has muted you in this discussion. You can still read it."),
+    Outcome.TOO_MANY_TOPIC_POSTS: N_("You have reached the limit for posts and edits in this discussion."),
+    Outcome.POST_HIDDEN: N_("Staff have hidden this post, so it cannot be edited."),
     Outcome.ON_STAFF: N_("This person is still teaching a course. Remove them from its staff first."),
     Outcome.STILL_ENROLLED: N_("This person is still enrolled in a course. Unenrol them first."),
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),
@@ -391,4 +407,5 @@ class Changes(IntFlag):
     ERASED = 8192
     DRAFTS = 16384
     QUIZZES = 32768
+    DISCUSSIONS = 65536
     ATTENDANCE = 131072

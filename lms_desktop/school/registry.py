@@ -20,6 +20,7 @@ from lms_desktop.school.courses import (
     sections,  # noqa: F401
     year_end,  # noqa: F401
 )
+from lms_desktop.school.discussions import listing, moderation  # noqa: F401
 from lms_desktop.school.gradebook import grade_transfers, gradebook, terms  # noqa: F401
 from lms_desktop.school.grading import (
     annotations,  # noqa: F401

@@ -44,6 +44,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     submission_type INTEGER,
     max_bytes INTEGER,
     selected_only INTEGER,
+    topic_mode INTEGER,
     manifest BLOB,
     blob_bytes INTEGER,
     images BLOB,
@@ -66,6 +67,7 @@ _DENORMALISED_FIELDS = (
     "points",
     "grading",
     "submission_type",
+    "topic_mode",
     "max_bytes",
     "selected_only",
 )

@@ -19,11 +19,14 @@ from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.materials import add_section
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_published_plan
+from lms_desktop.client.discussions.moderation import set_hidden
+from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -36,10 +39,12 @@ from lms_desktop.protocol.gateway import PresentPermits, Refusal
 from lms_desktop.protocol.rpc import Reply, Request, encode_call
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned, AnswerUpdate
 from lms_desktop.school.courses.announcements import Announcement
-from lms_desktop.school.courses.assignments import Assignment, get_assignment
+from lms_desktop.school.courses.assignments import Assignment, TopicMode, get_assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.overrides import Accommodation, list_override_ids, list_overrides
+from lms_desktop.school.discussions.keys import list_topic_keys
+from lms_desktop.school.discussions.listing import PostFilter, list_topic_posts
 from lms_desktop.school.gradebook.gradebook import FinalOverride
 from lms_desktop.school.grading.grades import get_grade_file, list_assignment_grades
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
@@ -59,6 +64,7 @@ from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import Classroom, read_single_file, submit_file
 from tests.gateway.support import open_home, refusal_of, write_work
+from tests.support.discussions import add_topic
 from tests.support.exams import open_exam
 from tests.support.images import png
 from tests.support.polling import eventually
@@ -130,6 +136,34 @@ def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tm
     asyncio.run(scenario())
 
 
+async def plant_posts(room: Classroom) -> tuple[list[int], dict[str, bytes]]:
+    """Add a classmate's held post, hidden post and post in a topic for them alone. Return IDs and secrets."""
+    staff = room.instructor
+    classmate = room.students[1]
+    topics = {
+        "held": await add_topic(room, topic_mode=TopicMode.APPROVE_FIRST),
+        "hidden": await add_topic(room),
+        "selected": await add_topic(room, selected_only=True),
+    }
+    await assign_to(staff, assignment=topics["selected"], students=[classmate.person.number])
+    await Rewrapper(staff).run()
+    ids = list(topics.values())
+    secrets = {}
+    for name, topic in topics.items():
+        await write_post(classmate, assignment=topic, text=SECRET)
+        (row,) = await staff.query(list_topic_posts, topic, staff.person.number)
+        if name == "hidden":
+            await set_hidden(staff, assignment=topic, posts=[row.post], hidden=True)
+        (key,) = await classmate.query(list_topic_keys, topic, classmate.person.number)
+        assert key.student_wrapped_key
+        secrets[f"{name} post"] = row.ciphertext
+        secrets[f"classmate's key to the {name} post"] = key.student_wrapped_key
+    return [
+        *ids,
+        *(row.post for row in await staff.query(list_topic_posts, ids[0], staff.person.number)),
+    ], secrets
+
+
 async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[bytes], dict[str, bytes]]:
     """Add what the first student must not see. Return its IDs, its other keys, and bytes that betray it."""
     staff, (student, classmate) = room.instructor, room.students
@@ -172,7 +206,10 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     manifests = [quiz.manifest, work.manifest, *(files.manifest for files in file_sets if files)]
     manifests += [row.manifest for file in feedback for row in await staff.query(get_grade_file, file)]
     chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
+    topics, topic_secrets = await plant_posts(room)
+    ids += topics
     secrets = {
+        **topic_secrets,
         "hidden content": SECRET.encode(),
         "classmate's name": classmate.person.name.encode(),
         "classmate's submission": encode(work.submission),
@@ -254,9 +291,10 @@ def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
             "record_type": list(RECORD_TYPES),
             "accommodations": [(), [(ids[1], student.person.number, None, False, None)]],
             "history": [False],
+            "only": list(PostFilter),
             "text": [0],  # malformed, so that no tutor is started
             **dict.fromkeys(("person", "student", "reader", "author"), people),
-            **{name: [0] for name in ("now", "before", "seq")},
+            **{name: [0] for name in ("now", "before", "seq", "page", "containing")},
         }
         calls = dict(every_request(known))
         calls["GetTutorState"] = [local.GetTutorState(ids[0])]

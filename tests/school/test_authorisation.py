@@ -55,6 +55,21 @@ from lms_desktop.school.courses.sections import (
     SectionRemove,
 )
 from lms_desktop.school.courses.year_end import YearEnd
+from lms_desktop.school.discussions.keys import HolderKey, TopicKeyCreate, TopicKeyShare
+from lms_desktop.school.discussions.moderation import (
+    TopicMute,
+    TopicPostHide,
+    TopicPostReport,
+    TopicReportDismiss,
+    TopicReveal,
+)
+from lms_desktop.school.discussions.posts import (
+    TopicPost,
+    TopicPostApprove,
+    TopicPostEdit,
+    TopicPostShare,
+    TopicRepliesSeen,
+)
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave
 from lms_desktop.school.grading.grades import (
@@ -114,6 +129,7 @@ from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
 from lms_desktop.school.tutor.tutor import TutorConfigure, TutorExchange, TutorMode
+from tests.school.discussions.debate import Debate
 from tests.school.sample_records import Diary, Mark, sample_types
 from tests.school.world import (
     ACCESS,
@@ -212,6 +228,18 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     ThreadResolve: STAFF_OF_THE_STUDENT,
     ClassAnswer: STAFF,
     ReplySeen: STUDENT,
+    TopicKeyCreate: STAFF,
+    TopicKeyShare: STAFF,
+    TopicPost: ("student", *STAFF_OF_THE_STUDENT, "other assistant"),
+    TopicPostEdit: STUDENT,
+    TopicPostShare: STAFF_OF_THE_STUDENT,
+    TopicPostApprove: STAFF_OF_THE_STUDENT,
+    TopicRepliesSeen: STUDENT,
+    TopicPostHide: STAFF_OF_THE_STUDENT,
+    TopicMute: STAFF_OF_THE_STUDENT,
+    TopicReveal: STAFF,
+    TopicPostReport: STUDENT,
+    TopicReportDismiss: STAFF_OF_THE_STUDENT,
     PersonSetRole: ("administrator",),
     PersonRename: ("administrator",),
     StudentRewrap: STAFF,
@@ -325,6 +353,9 @@ def _build_scenario() -> Scenario:
         instructor, AnnouncementPublish(course, Announcement("No class", "On Friday."))
     )
     announced_at = world.index
+    debate = Debate(classroom)
+    post = debate.post(classroom.ann)
+    answer = debate.post(classroom.bo, parent=post)
     world.start_epoch()
     world.accept(ADMIN, Void())
     valid: tuple[Command, ...] = (
@@ -400,6 +431,18 @@ def _build_scenario() -> Scenario:
         ThreadResolve(question, True),
         ClassAnswer(course, assignment, question, "When is it due?", "On Friday.", ()),
         ReplySeen(reply),
+        debate.make_key(),
+        TopicKeyShare(debate.key, (HolderKey(group, WrappedKey(1, b"group")),)),
+        debate.make_post(parent=post),
+        debate.make_edit(post),
+        TopicPostShare(debate.topic, debate.version_keys(post)),
+        TopicPostApprove(debate.topic, debate.version_keys(post)),
+        TopicRepliesSeen(debate.topic, (answer,)),
+        TopicPostHide(debate.topic, (post,), True),
+        TopicMute(debate.topic, classroom.ann, True),
+        TopicReveal(debate.topic),
+        TopicPostReport(debate.topic, answer),
+        TopicReportDismiss(debate.topic, post),
         PersonSetRole(classroom.other_instructor, Role.ADMINISTRATOR),
         PersonRename(classroom.ann, "Anna Lee", "anna"),
         StudentRewrap(course, classroom.ann, (ItemWrappedKey(question, WrappedKey(1, b"new")),)),
@@ -466,7 +509,17 @@ def test_command_is_accepted_only_from_allowed_authors(
 
 
 @pytest.mark.parametrize(
-    "kind", [SubmissionWithdraw, GradeSeen, ThreadPost, ReplySeen, OwnRecordSave, ReceiptClaim]
+    "kind",
+    [
+        SubmissionWithdraw,
+        GradeSeen,
+        ThreadPost,
+        ReplySeen,
+        TopicPostEdit,
+        TopicRepliesSeen,
+        OwnRecordSave,
+        ReceiptClaim,
+    ],
 )
 def test_classmate_cannot_act_on_a_students_work(scenario: Scenario, kind: type[Command]) -> None:
     scenario.classroom.world.reject(scenario.classroom.bo, scenario.commands[kind])

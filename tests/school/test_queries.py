@@ -12,6 +12,7 @@ from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.courses.materials import Material, MaterialEdit, MaterialRead
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket
+from lms_desktop.school.discussions.listing import PostFilter
 from lms_desktop.school.grading import grades
 from lms_desktop.school.grading.grades import GradeCorrect
 from lms_desktop.school.machines import machines
@@ -305,6 +306,7 @@ _EXAMPLES = {
     str: "ann",
     bytes: bytes(32),
     AuditFilter: AuditFilter(),
+    PostFilter: PostFilter.ALL,
 }
 
 

@@ -9,6 +9,7 @@ from lms_desktop.school import records, revisions, rules
 from lms_desktop.school.attendance import attendance
 from lms_desktop.school.audit import audit, rejections
 from lms_desktop.school.courses import announcements, assignments, courses, drafts, materials, overrides
+from lms_desktop.school.discussions import keys, listing, topics
 from lms_desktop.school.gradebook import gradebook
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
@@ -36,6 +37,13 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (threads.list_unread_replies, (1,)),
     (attendance.list_lesson_changes, (1, 1, 2)),
     (attendance.list_attendees, (1,)),
+    (topics.list_topics, (1, 1)),
+    (keys.list_topic_keys, (1, 1)),
+    (keys.list_eligible_students, (1,)),
+    (listing.list_topic_posts, (1, 1)),
+    (listing.list_topic_reviews, (1,)),
+    (listing.list_unread_topic_replies, (1,)),
+    (listing.list_rejected_posts, (1, 1)),
     (tutor.list_tutor_settings, (1,)),
     (tutor.get_tutor_policy, (1, 1, 1)),
     (tutor.list_course_exchanges, (1, 1, 0)),

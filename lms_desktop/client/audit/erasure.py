@@ -11,6 +11,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.audit.audit import Purge, list_erasable_entries, list_name_entries
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
@@ -22,6 +23,7 @@ from lms_desktop.school.tutor.tutor import TutorExchange
 SUBMISSION_KINDS = (Submission.KIND, ReceiptClaim.KIND)
 FEEDBACK_KINDS = (GradeDraft.KIND, GradeCorrect.KIND, GradeFile.KIND)
 MESSAGE_KINDS = (ThreadCreate.KIND, StaffThreadCreate.KIND, ThreadPost.KIND)
+POST_KINDS = (TopicPost.KIND, TopicPostEdit.KIND)
 TUTOR_KINDS = (TutorExchange.KIND,)
 
 
@@ -46,18 +48,19 @@ class PersonalContent:
     @property
     def summary(self) -> tuple[str, ...]:
         """One translated line per non-empty category of `own`, such as "3 tutor questions"."""
-        submissions, feedback, posts, tutor = (
+        submissions, feedback, messages, posts, tutor = (
             sum(self.kinds[kind] for kind in group)
-            for group in (SUBMISSION_KINDS, FEEDBACK_KINDS, MESSAGE_KINDS, TUTOR_KINDS)
+            for group in (SUBMISSION_KINDS, FEEDBACK_KINDS, MESSAGE_KINDS, POST_KINDS, TUTOR_KINDS)
         )
-        other = self.kinds.total() - submissions - feedback - posts - tutor
+        other = self.kinds.total() - submissions - feedback - messages - posts - tutor
         counts = (
             (
                 submissions,
                 ngettext("{n} submission and its files", "{n} submissions and their files", submissions),
             ),
             (feedback, ngettext("{n} grade or feedback file", "{n} grades and feedback files", feedback)),
-            (posts, ngettext("{n} private message", "{n} private messages", posts)),
+            (messages, ngettext("{n} private message", "{n} private messages", messages)),
+            (posts, ngettext("{n} discussion post", "{n} discussion posts", posts)),
             (tutor, ngettext("{n} tutor question", "{n} tutor questions", tutor)),
             (other, ngettext("{n} other course record", "{n} other course records", other)),
         )

@@ -15,6 +15,7 @@ from lms_desktop.school.audit.rejections import (
     SubmissionDismiss,
     UnsentWorkReport,
 )
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile, GradeRelease
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.outcomes import Outcome, outcome_message
@@ -60,6 +61,8 @@ _HEADINGS: Final = {
     ThreadCreate.KIND: N_("Your question was rejected: “{title}”"),
     StaffThreadCreate.KIND: N_("Your message to a student was rejected: “{title}”"),
     ThreadPost.KIND: N_("Your reply to a message was rejected"),
+    TopicPost.KIND: N_("Your post was rejected: “{title}”"),
+    TopicPostEdit.KIND: N_("Your edit of a post was rejected: “{title}”"),
     OwnRecordSave.KIND: N_("Your saved work or request was rejected: “{title}”"),
     GradeDraft.KIND: N_("Your grading was rejected: “{title}”"),
     GradeCorrect.KIND: N_("Your grading was rejected: “{title}”"),
@@ -160,6 +163,8 @@ def _advise_author(row: RejectionRow) -> str:
         )
     if row.kind == Submission.KIND:
         return _("The files were not kept. Submit again, or ask your instructor.")
+    if row.kind in (TopicPost.KIND, TopicPostEdit.KIND) and row.code != Outcome.WRITTEN_BEFORE_ERASURE:
+        return _("Open the discussion to get your text back.")
     if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.
         return _("Check that your latest changes are there, and make them again if they are not.")
     return _("It was not saved. Do it again if you still need it.")

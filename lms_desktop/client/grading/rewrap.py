@@ -13,6 +13,8 @@ if the author's machine had not seen the change yet.
 Extensions and exemptions are rewritten in both cases, because only staff know whom they concern. For the same
 reason, the staff's apps purge them after an administrator erases a person's content.
 
+**Discussions.** Each run also distributes topic keys (`client.discussions.sharing`).
+
 Concurrent runs by several staff members are harmless. A rejected command does not stop the rest.
 """
 
@@ -27,6 +29,7 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.drafts import publish_overdue
 from lms_desktop.client.courses.extensions import reissue_override
 from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, load_overrides
+from lms_desktop.client.discussions.sharing import share_course_topics
 from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
 from lms_desktop.client.records import decrypt_records, group_recipients, prepare_save, save_record
@@ -154,6 +157,7 @@ class Rewrapper:
                         if not course.archived:  # Each rejection would trigger another attempt.
                             await publish_overdue(self._session, course=course.course)
                             await self._disclose_stranded(course.course)
+                            await share_course_topics(self._session, course.course, override_set)
         except SignedOutError:
             return
         except ClientError as error:

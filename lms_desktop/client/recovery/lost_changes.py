@@ -26,6 +26,7 @@ from lms_desktop.school.courses.courses import CourseCreate, CourseSetGroup, Cou
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave
 from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.courses.plan import PlanMove
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent, TopicPostEdit
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
@@ -48,6 +49,8 @@ PLAINTEXT_TYPES: Final[Mapping[type[Command], type[ItemPlaintext]]] = {
     StaffThreadCreate: QuestionContent,
     ThreadPost: PostContent,
     DraftSave: DraftContent,
+    TopicPost: TopicPostContent,
+    TopicPostEdit: TopicPostContent,
 }
 
 

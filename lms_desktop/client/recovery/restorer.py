@@ -14,6 +14,8 @@ from msgspec.structs import replace
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.extensions import build_override
+from lms_desktop.client.discussions.moderation import build_approval
+from lms_desktop.client.discussions.topics import prepare_post
 from lms_desktop.client.encryption import GRADE, OverrideContent, encrypt_item, encryption_context
 from lms_desktop.client.errors import (
     CannotDecryptError,
@@ -38,6 +40,8 @@ from lms_desktop.school.courses.drafts import (
     list_drafts,
 )
 from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.discussions.listing import list_unshared_versions
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostApprove, TopicPostEdit
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
@@ -244,10 +248,26 @@ class _Restorer:
                 )
             case DraftSave():
                 return await self._rebuild_draft(change, command, plaintext, command_id)
+            case TopicPost() | TopicPostEdit() | TopicPostApprove():
+                return await self._rebuild_for_topic(command, plaintext, command_id)
             case GradeDraft() | GradeCorrect() | ThreadCreate() | StaffThreadCreate() | ThreadPost():
                 return await self._reencrypt(command, plaintext, command_id)
             case _:
                 return command
+
+    async def _rebuild_for_topic(
+        self, command: TopicPost | TopicPostEdit | TopicPostApprove, plaintext: Any, command_id: CommandRef
+    ) -> Command:
+        """Use the topic's current key. An approval skips versions that are shared, hidden or replaced."""
+        session = self._session
+        if isinstance(command, TopicPostApprove):
+            versions = {key.version for key in command.keys}
+            held = await session.query(list_unshared_versions, command.assignment, command_id.author, True)
+            rows = [row for row in held if row.version in versions]
+            return await build_approval(session, command.assignment, rows) if rows else Void()
+        target = command.parent if isinstance(command, TopicPost) else command.post
+        build = await prepare_post(session, type(command), command.assignment, target, plaintext.text)
+        return build(command_id)
 
     async def _reencrypt(self, command: _StudentItem, plaintext: Any, command_id: CommandRef) -> Command:
         """Encrypt a grade or post for the current keys of its student and their staff."""

@@ -304,8 +304,8 @@ SELECT position, max(kind) AS kind, max(size) AS size, max(own) AS own FROM (
     UNION ALL SELECT position, command, 0, 0 FROM school_items WHERE author = :person
     UNION ALL SELECT position, 125, size, 1 FROM school_grade_files WHERE student = :person
     UNION ALL SELECT position, 166, 0, 1 FROM school_claims WHERE student = :person
-    UNION ALL SELECT position, kind, 0, kind IN (10, 100, 166, 181, 200, 201, 301, 470) FROM school_audit
-        WHERE author = :person AND kind IN ({kinds}) AND kind NOT IN ({naming})
+    UNION ALL SELECT position, kind, 0, kind IN (10, 100, 166, 181, 200, 201, 301, 470, 582, 583)
+        FROM school_audit WHERE author = :person AND kind IN ({kinds}) AND kind NOT IN ({naming})
     UNION ALL SELECT position, kind, 0, 0 FROM school_audit -- scheduled items, published by a machine
         WHERE person = :person AND kind IN (60, 80, 220))
 WHERE position NOT IN (SELECT position FROM school_erased)

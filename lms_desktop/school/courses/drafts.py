@@ -212,7 +212,8 @@ _WORK_ACTIVITY = """
 _QUIZ_ACTIVITY = f"{_WORK_ACTIVITY} UNION ALL SELECT 1 FROM school_attempts WHERE assignment = :id"
 _ACTIVITY_QUERIES = {
     "assignment": f"""{_WORK_ACTIVITY}
-        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id AND addressed = :id""",
+        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id AND addressed = :id
+        UNION ALL SELECT 1 FROM school_topic_posts WHERE assignment = :id""",
     "material": "SELECT 1 FROM school_reads WHERE material = :id",
     "announcement": "SELECT 1 WHERE 0",
     "section": "SELECT 1 WHERE 0",

@@ -61,6 +61,8 @@ _ITEM_CHANGES = {
     "exchange": Changes.TUTOR,
     "question": Changes.MESSAGES,
     "post": Changes.MESSAGES,
+    "topic-key": Changes.DISCUSSIONS,
+    "topic-post": Changes.DISCUSSIONS,
 }
 
 

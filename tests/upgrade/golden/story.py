@@ -26,6 +26,7 @@ from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
+from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.gradebook import grade_transfers, reports
@@ -57,7 +58,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school.attendance.attendance import LessonKey, Mark
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
-from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType, TopicMode
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
@@ -81,6 +82,7 @@ from tests.e2e import lab
 from tests.e2e.home_access.devices import enable_access
 from tests.e2e.remote import submit_from_home
 from tests.support.attendance import mark_lesson
+from tests.support.discussions import topic_content
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -117,6 +119,7 @@ class Story:
 
     async def second_term(self) -> None:
         await self._take_attendance()
+        await self._discuss()
         await self._sit_exam()
         await self._reschedule_quiz()
         await self._take_random_quiz()
@@ -323,6 +326,24 @@ class Story:
         await sending.message_students(
             staff, course=self.course, students=[self.yusuf.person.number], text="Please see me."
         )
+
+    async def _discuss(self) -> None:
+        staff = self.staff
+        content = topic_content(staff.zone, topic_mode=TopicMode.HIDDEN_UNTIL_REVEALED)
+        topic = (await course.add_assignment(staff, course=self.course, content=content)).record_id
+        await Rewrapper(staff).run()
+        post = (await topics.write_post(self.mia, assignment=topic, text="Yes.")).record_id
+        held = (await topics.load_discussion(staff, assignment=topic)).posts
+        await moderation.approve_posts(staff, assignment=topic, rows=[held[0].row])
+        await topics.edit_post(self.mia, assignment=topic, post=post, text="Yes, at nine.")
+        await moderation.reveal_posts(staff, assignment=topic)
+        reply = (await topics.write_post(self.yusuf, assignment=topic, text="No!", parent=post)).record_id
+        discussion = await topics.load_discussion(self.mia, assignment=topic)
+        await topics.mark_replies_read(self.mia, discussion)
+        await topics.report_post(self.mia, discussion.posts[1].row)
+        await moderation.dismiss_reports(staff, assignment=topic, post=reply)
+        await moderation.set_hidden(staff, assignment=topic, posts=[reply], hidden=True)
+        await moderation.set_muted(staff, assignment=topic, student=self.yusuf.person.number, muted=True)
 
     async def _ask_tutor(self) -> None:
         """Sign the answer in the node's place, so that no model is needed."""

@@ -1,0 +1,1 @@
+"""Class discussions: reading, writing and moderating posts, and distributing topic keys."""

@@ -1,0 +1,136 @@
+"""Opens topic keys, and encrypts and decrypts posts with them."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from lms_desktop.client.encryption import encrypt_item, encryption_context
+from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
+from lms_desktop.client.session import CommandRef, Role, Session
+from lms_desktop.i18n import _
+from lms_desktop.school.discussions.keys import TopicKeyContent, TopicKeyRow
+from lms_desktop.school.discussions.listing import TopicPostRow
+from lms_desktop.school.discussions.posts import TopicPostContent
+from lms_desktop.school.discussions.topics import TopicRow
+from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
+from lms_desktop.school.schema import ERASED_CIPHERTEXT
+from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key
+from lms_desktop.trust.topic_keys import is_topic_key_signed_by, unwrap_for_class, wrap_for_class
+from lms_desktop.wire import InvalidDataError
+
+
+class MissingTopicKeyError(CannotDecryptError):
+    """No instructor's app has given the user the key with which a post was shared."""
+
+    def __init__(self) -> None:
+        super().__init__(_("You can read this post once an instructor has signed in."))
+
+
+@dataclass(frozen=True, slots=True)
+class TopicKey:
+    """A decrypted topic key and its ID."""
+
+    key: int
+    secret: bytes = field(repr=False)
+
+    def wrap(self, item_key: bytes, context: EncryptionContext) -> WrappedKey:
+        """Return the class key of the post that has this item key and context."""
+        return WrappedKey(self.key, wrap_for_class(item_key, self.secret, context))
+
+
+class TopicKeyring:
+    """The keys of one topic that the user has. Each is decrypted on first use.
+
+    Args:
+        rows: All of the topic's keys, oldest first.
+    """
+
+    def __init__(self, session: Session, rows: Sequence[TopicKeyRow]) -> None:
+        self._session = session
+        self._rows = {row.key: row for row in rows}
+        self._newest = rows[-1] if rows else None
+        self._opened: dict[int, TopicKey | None] = {}
+
+    async def open(self, key: int) -> TopicKey | None:
+        """Return the key with this ID, or None if the user does not have it."""
+        if key in self._rows and key not in self._opened:
+            self._opened[key] = await self._decrypt(self._rows[key])
+        return self._opened.get(key)
+
+    async def _decrypt(self, row: TopicKeyRow) -> TopicKey | None:
+        decryptor = self._session.decryptor
+        with suppress(CannotDecryptError):
+            if row.student_wrapped_key is not None:
+                return TopicKey(row.key, decryptor.item_key_as_student(row, TopicKeyContent.TYPE))
+            if self._session.person.role is not Role.STUDENT:
+                return TopicKey(row.key, await decryptor.item_key_as_staff(row, TopicKeyContent.TYPE))
+        return None
+
+    async def current(self) -> TopicKey | None:
+        """Return the key for new posts, or None if it is outdated or the user does not have it."""
+        if self._newest is None or self._newest.is_outdated:
+            return None
+        return await self.open(self._newest.key)
+
+    async def current_if_authentic(self) -> TopicKey | None:
+        """Like `current`, but on a paired device only if staff signed it. A gateway could forge a key."""
+        signers = await self._session.decryptor.pinned_signers()
+        row = self._newest
+        if row is None or signers is None:
+            return await self.current()
+        signed = self._session.cluster_id, row.commitment, row.signature
+        is_authentic = any(is_topic_key_signed_by(signer, *signed) for signer in signers)
+        return await self.current() if is_authentic else None
+
+    async def decrypt_post(self, row: TopicPostRow) -> str:
+        """Return the text of a version, as its author, as a moderator or with a topic key.
+
+        Raises:
+            CannotDecryptError: It is erased or damaged, or the user has none of these keys.
+        """
+        if row.ciphertext == ERASED_CIPHERTEXT:
+            raise ContentErasedError
+        return self._session.decryptor.decrypt_content(await self._item_key(row), row, TopicPostContent).text
+
+    async def _item_key(self, row: TopicPostRow) -> bytes:
+        decryptor = self._session.decryptor
+        failure: CannotDecryptError = MissingTopicKeyError()
+        try:
+            if row.can_moderate:
+                return await decryptor.item_key_as_staff(row, TopicPostContent.TYPE)
+            if row.student_wrapped_key is not None:
+                return decryptor.item_key_as_student(row, TopicPostContent.TYPE)
+        except CannotDecryptError as error:  # It has yet to be rewrapped after a reset or a change of group.
+            failure = error
+        key = await self.open(row.topic_key or 0)
+        if key is None or row.class_key is None:
+            raise failure
+        context = encryption_context(row, TopicPostContent.TYPE)
+        try:
+            return unwrap_for_class(row.class_key, key.secret, row.commitment, context)
+        except InvalidDataError as error:
+            raise CannotDecryptError(_("This post is damaged and cannot be read.")) from error
+
+
+async def prepare_version(
+    session: Session, topic: TopicRow, keys: Sequence[TopicKeyRow], text: str
+) -> Callable[[CommandRef], tuple[EncryptedItem, WrappedKey | None]]:
+    """Return a function that encrypts the user's text for a command, and gives its content and class key.
+
+    There is no class key if the topic holds the post or the user has no current topic key.
+    """
+    is_held = topic.holds_posts and not topic.is_staff
+    staff, topic_key = await asyncio.gather(
+        session.decryptor.staff_recipient(topic.course, session.person.number),
+        TopicKeyring(session, () if is_held else keys).current_if_authentic(),
+    )
+    own = session.decryptor.own_recipient()
+
+    def encrypt(command_id: CommandRef) -> tuple[EncryptedItem, WrappedKey | None]:
+        context = command_id.context(TopicPostContent.TYPE, topic.course, topic.assignment)
+        item_key = generate_item_key()
+        content = encrypt_item(TopicPostContent(text), context, staff=staff, student=own, item_key=item_key)
+        return content, None if topic_key is None else topic_key.wrap(item_key, context)
+
+    return encrypt

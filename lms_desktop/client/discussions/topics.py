@@ -1,0 +1,403 @@
+"""Reading and writing the posts of a topic, for its students and staff.
+
+The web page uses this module too, so independent queries are sent together.
+"""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+from lms_desktop.client.courses.overrides import Overrides, get_own_permit, load_overrides
+from lms_desktop.client.discussions.keys import MissingTopicKeyError, TopicKeyring, prepare_version
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
+from lms_desktop.client.formatting import format_datetime
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.protocol.local import GetCommand, GetEnvelope, OutboxItem
+from lms_desktop.school import deadlines, limits
+from lms_desktop.school.courses.assignments import TopicMode
+from lms_desktop.school.courses.overrides import ExtensionPermit
+from lms_desktop.school.discussions.keys import TopicKeyRow, list_topic_keys
+from lms_desktop.school.discussions.listing import (
+    PostFilter,
+    RejectedPostRow,
+    TopicPostRow,
+    list_post_versions,
+    list_posts_by_author,
+    list_rejected_posts,
+    list_topic_posts,
+)
+from lms_desktop.school.discussions.moderation import TopicPostReport
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent, TopicPostEdit, TopicRepliesSeen
+from lms_desktop.school.discussions.topics import TopicRow, get_topic
+from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.schema import derive_record_id
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.item_encryption import decrypt_item, unwrap_item_key
+from lms_desktop.wire import InvalidDataError, decode
+
+_VERSION_COMMANDS: dict[int, type[TopicPost | TopicPostEdit]] = {
+    TopicPost.KIND: TopicPost,
+    TopicPostEdit.KIND: TopicPostEdit,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class DecryptedPost:
+    """One version of a post.
+
+    Attributes:
+        text: Plain text, which must never be shown as markup. Empty if there is a `problem`.
+        problem: Says why there is no text: the post is a placeholder, erased, or cannot be decrypted.
+        awaits_key: The user can read it once an instructor's app has given them the topic's keys.
+    """
+
+    row: TopicPostRow
+    text: str
+    problem: str = ""
+    awaits_key: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class UnsentPost:
+    """One of the user's posts or edits that waits in the outbox, or was rejected.
+
+    Attributes:
+        record: The ID of its command. Pass that of a rejected one to `clear_notice`.
+        text: Empty if it cannot be fetched or decrypted at present.
+        rejection: Why it was rejected, or "" while it waits.
+    """
+
+    record: int
+    text: str
+    timestamp: int
+    rejection: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Discussion:
+    """A topic with one page of its posts, as the user sees it.
+
+    Attributes:
+        posts: Oldest first, each followed by its replies.
+        unsent: Oldest first.
+        availability: When students may post. For a student, it includes their extension.
+        obstacle: Says why the user cannot post or edit now, or is empty.
+    """
+
+    topic: TopicRow
+    posts: tuple[DecryptedPost, ...]
+    unsent: tuple[UnsentPost, ...]
+    availability: deadlines.Availability
+    obstacle: str
+
+    @property
+    def page(self) -> int:
+        """The zero-based number of the page."""
+        return self.posts[0].row.page if self.posts else 0
+
+    @property
+    def pages(self) -> int:
+        """How many pages there are."""
+        return self.posts[0].row.pages if self.posts else 1
+
+    @property
+    def awaits_key(self) -> bool:
+        """Whether the user cannot read some of these posts until an instructor signs in."""
+        return any(post.awaits_key for post in self.posts)
+
+    def can_reply(self, post: DecryptedPost) -> bool:
+        """Return whether to offer replying. The class must be able to see what is being answered."""
+        row = post.row
+        is_public = not (post.problem or row.is_hidden or row.is_held)
+        return is_public and row.parent is None and not self.obstacle
+
+    def can_report(self, post: DecryptedPost, person: int) -> bool:
+        """Return whether to offer `person`, the user, to report a post."""
+        row = post.row
+        is_active = self.topic.is_student and not self.topic.is_archived
+        return is_active and bool(post.text) and row.author != person and not row.is_reported
+
+    def can_edit(self, post: DecryptedPost, person: int) -> bool:
+        """Return whether to offer `person`, the user, to edit a post."""
+        return post.row.author == person and not (post.problem or post.row.is_hidden or self.obstacle)
+
+
+def describe_mode(topic: TopicRow) -> str:
+    """Say who can read students' posts, and when."""
+    if not topic.holds_posts:
+        return _("The class and its staff can read the posts.")
+    if topic.content.topic_mode is TopicMode.APPROVE_FIRST:
+        return _("The class can read a student's post once staff have approved it.")
+    return _("Students see only their own posts until an instructor reveals them all.")
+
+
+def describe_status(topic: TopicRow, row: TopicPostRow) -> str:
+    """Say why the class cannot read a version, or return an empty string if it can."""
+    if row.is_placeholder:
+        return ""
+    if row.is_hidden:
+        return _("Hidden by staff")
+    if row.is_held and topic.content.topic_mode is TopicMode.APPROVE_FIRST:
+        return _("Edit waiting for approval") if row.is_edited else _("Waiting for approval")
+    if row.is_held:
+        return _("Not revealed yet")
+    return "" if row.topic_key else _("The class sees it once an instructor signs in")
+
+
+def require_found(rows: Sequence[TopicRow]) -> TopicRow:
+    """Return the result of `get_topic`. Raises `InvalidInputError` if it is empty."""
+    if not rows:
+        raise InvalidInputError(
+            _("This discussion is not available."),
+            hint=_("It may have been unpublished, or this computer may not have synced yet."),
+        )
+    return rows[0]
+
+
+async def load_discussion(
+    session: Session,
+    *,
+    assignment: int,
+    only: PostFilter = PostFilter.ALL,
+    page: int = 0,
+    containing: int = 0,
+) -> Discussion:
+    """Load and decrypt a page of a topic. `list_topic_posts` describes the arguments.
+
+    Raises:
+        InvalidInputError: It is not a published topic.
+    """
+    await session.wait_for_keys()
+    person = session.person.number
+    # A gateway shows a topic for selected students only after the overrides have proved the selection.
+    overrides, outbox, now = await asyncio.gather(load_overrides(session), session.outbox(), session.now_ms())
+    topics, keys, rows, rejected = await asyncio.gather(
+        session.query(get_topic, assignment, person),
+        session.query(list_topic_keys, assignment, person),
+        session.query(list_topic_posts, assignment, person, only, page, containing),
+        session.query(list_rejected_posts, assignment, person),
+    )
+    topic = require_found(topics)
+    posts = await _decrypt_posts(session, keys, rows)
+    listed = {row.version for row in rows} | {row.rejection for row in rejected}
+    unsent = await _load_unsent(session, topic, outbox, rejected, listed)
+    override = overrides.effective.get((assignment, person))
+    extension = override.content.until if override else None
+    content = topic.content
+    deadline = deadlines.effective_deadline(content.due, extension)
+    dates = deadlines.Availability(deadline, content.opens, content.closes, extension, topic.is_locked)
+    obstacle = _describe_obstacle(session, topic, overrides) or _describe_dates(session, topic, dates, now)
+    return Discussion(topic, posts, unsent, dates, obstacle)
+
+
+def _describe_obstacle(session: Session, topic: TopicRow, overrides: Overrides) -> str:
+    if topic.is_archived:
+        return _("This discussion is archived.")
+    limit = limits.MAX_STAFF_TOPIC_VERSIONS if topic.is_staff else limits.MAX_STUDENT_TOPIC_VERSIONS
+    if topic.versions >= limit:
+        return Outcome.TOO_MANY_TOPIC_POSTS.message
+    if topic.is_staff:
+        return ""
+    if not topic.is_student:
+        return Outcome.NOT_IN_COURSE.message
+    override = overrides.effective.get((topic.assignment, session.person.number))
+    if topic.content.selected_only and (override is None or override.content.exempt):
+        return _("This discussion is for other students.")
+    return Outcome.MUTED.message if topic.is_muted else ""
+
+
+def _describe_dates(session: Session, topic: TopicRow, dates: deadlines.Availability, now: int) -> str:
+    if topic.is_staff or dates.is_open(now):
+        return ""
+    if dates.opens is not None and dates.is_upcoming(now):
+        opens = format_datetime(dates.opens, session.zone, now)
+        return _("This discussion is not open yet. Opens: {date}.").format(date=opens)
+    return Outcome.TOPIC_LOCKED.message
+
+
+async def load_student_posts(session: Session, *, assignment: int, student: int) -> tuple[DecryptedPost, ...]:
+    """Return the newest version of each of a student's posts and replies in a topic, oldest first.
+
+    Hidden and held ones are included. There are none unless the user is that student or one of their staff.
+    """
+    await session.wait_for_keys()
+    keys, rows = await asyncio.gather(
+        session.query(list_topic_keys, assignment, session.person.number),
+        session.query(list_posts_by_author, assignment, session.person.number, student),
+    )
+    return await _decrypt_posts(session, keys, rows)
+
+
+async def load_post_history(session: Session, *, assignment: int, post: int) -> tuple[DecryptedPost, ...]:
+    """Return a post's versions, oldest first. There are none unless the user is its author or their staff."""
+    await session.wait_for_keys()
+    keys, rows = await asyncio.gather(
+        session.query(list_topic_keys, assignment, session.person.number),
+        session.query(list_post_versions, assignment, session.person.number, post),
+    )
+    return await _decrypt_posts(session, keys, rows)
+
+
+async def _decrypt_posts(
+    session: Session, keys: Sequence[TopicKeyRow], rows: Sequence[TopicPostRow]
+) -> tuple[DecryptedPost, ...]:
+    keyring = TopicKeyring(session, keys)
+    return tuple([await _decrypt_post(keyring, row) for row in rows])
+
+
+async def _decrypt_post(keyring: TopicKeyring, row: TopicPostRow) -> DecryptedPost:
+    if row.is_placeholder:
+        problem = _("This post was hidden by staff.") if row.is_hidden else _("This post is not available.")
+        return DecryptedPost(row, "", problem)
+    try:
+        return DecryptedPost(row, await keyring.decrypt_post(row))
+    except CannotDecryptError as error:
+        return DecryptedPost(row, "", error.message, isinstance(error, MissingTopicKeyError))
+
+
+async def _load_unsent(
+    session: Session,
+    topic: TopicRow,
+    outbox: Sequence[OutboxItem],
+    rejected: Sequence[RejectedPostRow],
+    listed: set[int],
+) -> tuple[UnsentPost, ...]:
+    """`listed` has the IDs of commands that are shown elsewhere, because they got an outcome meanwhile."""
+    waiting = [
+        item
+        for item in outbox
+        if item.kind in _VERSION_COMMANDS
+        and not item.state.is_settled
+        and derive_record_id(*item.key) not in listed
+    ]
+    posts = await asyncio.gather(
+        *(_load_rejected(session, topic, row) for row in rejected),
+        *(_load_waiting(session, topic, item) for item in waiting),
+    )
+    return tuple(sorted(filter(None, posts), key=lambda post: post.timestamp))
+
+
+async def _load_waiting(session: Session, topic: TopicRow, item: OutboxItem) -> UnsentPost | None:
+    text = _read_own_text(session, topic, await session.link.call(GetEnvelope(*item.key)))
+    return None if text is None else UnsentPost(derive_record_id(*item.key), text, item.queued_ms)
+
+
+async def _load_rejected(session: Session, topic: TopicRow, row: RejectedPostRow) -> UnsentPost | None:
+    envelope = None
+    with suppress(NodeRequestError):  # A guest has to download an entry from before its snapshot.
+        envelope = await session.link.call(GetCommand(row.position))
+    text = _read_own_text(session, topic, envelope) or ""
+    return UnsentPost(row.rejection, text, row.timestamp, outcome_message(row.code))
+
+
+def _read_own_text(session: Session, topic: TopicRow, raw: bytes | None) -> str | None:
+    """Return the text of the user's signed post or edit, or None unless it is for this topic.
+
+    It is empty if it was encrypted for keys that the user no longer has.
+    """
+    if raw is None:
+        return None
+    envelope = Envelope.parse(raw)
+    command = decode(_VERSION_COMMANDS[envelope.kind], envelope.body)
+    content = command.content
+    if command.assignment != topic.assignment or content.student is None:
+        return None
+    command_id = CommandRef(envelope.author, envelope.client_session, envelope.seq)
+    context = command_id.context(TopicPostContent.TYPE, topic.course, topic.assignment)
+    try:
+        key = unwrap_item_key(
+            content.student.ciphertext, session.keys.encryption, content.commitment, context
+        )
+        return decode(TopicPostContent, decrypt_item(key, content.ciphertext, context)).text
+    except InvalidDataError:
+        return ""
+
+
+async def write_post(
+    session: Session, *, assignment: int, text: str, parent: int | None = None
+) -> WriteResult:
+    """Post in a topic, or reply to the post `parent`. Without a quorum it waits in the outbox.
+
+    Raises:
+        InvalidInputError: The text is empty or too long, or the topic is not available.
+        CommandRejectedError: The topic is locked or not open, or the user is muted or at their limit.
+    """
+    build = await prepare_post(session, TopicPost, assignment, parent, text)
+    return await session.send(build, label=_("Post in a discussion"))
+
+
+async def edit_post(session: Session, *, assignment: int, post: int, text: str) -> WriteResult:
+    """Add a version to one of the user's posts. It is held like a new post. Fails as `write_post` does."""
+    build = await prepare_post(session, TopicPostEdit, assignment, post, text)
+    return await session.send(build, label=_("Edit a post in a discussion"))
+
+
+async def prepare_post(
+    session: Session, kind: type[TopicPost | TopicPostEdit], assignment: int, target: int | None, text: str
+) -> Callable[[CommandRef], TopicPost | TopicPostEdit]:
+    """Return a factory for a post or an edit. `target` is its parent, or the post that it edits.
+
+    Raises:
+        InvalidInputError: As for `write_post`.
+    """
+    _validate_text(text)
+    await session.wait_for_keys()
+    topics, keys = await asyncio.gather(
+        session.query(get_topic, assignment, session.person.number),
+        session.query(list_topic_keys, assignment, session.person.number),
+    )
+    topic = require_found(topics)
+    encrypt, permit = await asyncio.gather(
+        prepare_version(session, topic, keys, text.strip()), _find_permit(session, topic)
+    )
+
+    def build(command_id: CommandRef) -> TopicPost | TopicPostEdit:
+        content, class_key = encrypt(command_id)
+        if kind is TopicPostEdit and target is not None:
+            return TopicPostEdit(assignment, target, content, class_key, permit)
+        return TopicPost(assignment, target, content, class_key, permit)
+
+    return build
+
+
+async def _find_permit(session: Session, topic: TopicRow) -> ExtensionPermit | None:
+    """Disclose a student's extension only if a post that is sent now might need it."""
+    if topic.is_staff:
+        return None
+    status = await session.status()
+    closes = topic.content.closes
+    closes_soon = closes is not None and deadlines.has_passed(closes, await session.now_ms() + deadlines.DAY)
+    if topic.is_locked or closes_soon or not status.quorum:
+        return await get_own_permit(session, topic.assignment)
+    return None
+
+
+def _validate_text(text: str) -> None:
+    if not text.strip():
+        raise InvalidInputError(_("The post is empty."), location="text", hint=_("Type something first."))
+    if len(text.strip()) > limits.MAX_TOPIC_POST_LENGTH:
+        limit = format_integer(limits.MAX_TOPIC_POST_LENGTH)
+        raise InvalidInputError(
+            _("The text is longer than {limit} characters.").format(limit=limit),
+            location="text",
+            hint=_("Shorten it and try again."),
+        )
+
+
+async def report_post(session: Session, row: TopicPostRow) -> WriteResult:
+    """Ask the staff to review a classmate's post. Only its moderators are shown who reported it."""
+    return await session.send(TopicPostReport(row.assignment, row.version), label=_("Report a post"))
+
+
+async def mark_replies_read(session: Session, discussion: Discussion) -> None:
+    """Clear a student's notifications for the replies on this page. Does not wait for the commit."""
+    topic = discussion.topic
+    replies = tuple(post.row.post for post in discussion.posts if post.row.is_unread and not post.awaits_key)
+    if not replies or not topic.is_student or topic.is_archived:
+        return
+    outbox = await session.outbox()
+    if not any(item.kind == TopicRepliesSeen.KIND and not item.state.is_settled for item in outbox):
+        command = TopicRepliesSeen(topic.assignment, replies)
+        await session.send(command, label=_("Reply marked as read"), wait_s=0)

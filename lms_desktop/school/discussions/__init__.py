@@ -1,0 +1,1 @@
+"""Class discussions: topics, their keys, posts and moderation (ADR 0058)."""

@@ -1,0 +1,313 @@
+"""Writing and editing posts, and sharing their versions with the class."""
+
+from typing import Annotated, Final
+
+from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.courses import is_enrolled, is_staff_or_assistant, require_staff_for_student
+from lms_desktop.school.courses.overrides import ExtensionPermit, verify_extension_permit
+from lms_desktop.school.discussions.keys import is_holder, is_topic_key
+from lms_desktop.school.discussions.topics import (
+    CLASS,
+    TopicInfo,
+    is_shared_sql,
+    require_post,
+    require_topic,
+    version_count_sql,
+)
+from lms_desktop.school.encrypted_items import (
+    EncryptedItem,
+    ErasableWrappedKey,
+    ItemPlaintext,
+    WrappedKey,
+    erase_items,
+    require_new_item,
+    set_recipient,
+    store_item,
+    validate_encrypted_item,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    require,
+    require_no_row,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
+from lms_desktop.wire import Record
+
+MAX_POSTS_PER_COMMAND: Final = 300
+COUNTED_POST_CHANGES: Final = Changes.DISCUSSIONS | Changes.SUBMISSIONS | Changes.PROGRESS
+"""For a command that may change which is a student's first counted post."""
+PostIds = Annotated[tuple[Number, ...], length_range(1, MAX_POSTS_PER_COMMAND)]
+
+
+class TopicPostContent(ItemPlaintext):
+    """The plaintext of one version of a post. The text is plain, without markup."""
+
+    TYPE = "topic-post"
+    SINCE = 2
+
+    text: str
+
+
+class TopicPost(Command):
+    """Add a post to a topic (its course's students and staff).
+
+    Attributes:
+        parent: The post that it replies to, which must not be a reply.
+        content: Encrypted for its author, as the item's student, and for their staff.
+        class_key: The item key, encrypted with a topic key. It is ignored if the topic holds the post.
+        permit: Lets a student with an extension post after the topic has closed.
+    """
+
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
+
+    assignment: Number
+    parent: Number | None
+    content: EncryptedItem
+    class_key: ErasableWrappedKey | None = None
+    permit: ExtensionPermit | None = None
+
+
+class TopicPostEdit(Command):
+    """Add a version to a post (its author). The other fields are those of `TopicPost`."""
+
+    TRAITS = TopicPost.TRAITS
+
+    assignment: Number
+    post: Number
+    content: EncryptedItem
+    class_key: ErasableWrappedKey | None = None
+    permit: ExtensionPermit | None = None
+
+
+class VersionKey(Record):
+    """The item key of a post's version, encrypted with a topic key."""
+
+    version: Number
+    class_key: WrappedKey
+
+
+class TopicPostShare(Command):
+    """Share versions whose authors had no current topic key (their staff). Held versions are skipped."""
+
+    TRAITS = Trait.BOOKKEEPING
+
+    assignment: Number
+    keys: Annotated[tuple[VersionKey, ...], length_range(1, MAX_POSTS_PER_COMMAND)]
+
+
+class TopicPostApprove(TopicPostShare):
+    """Share versions even though they are held (their authors' staff). Later edits are held again."""
+
+    TRAITS = Trait.RESTORABLE
+
+
+class TopicRepliesSeen(Command):
+    """Mark replies to the author's posts as read, which clears their notifications on every computer."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    assignment: Number
+    replies: PostIds
+
+
+def _require_student_may_write(
+    db: Database, topic: TopicInfo, permit: ExtensionPermit | None, ctx: CommandContext
+) -> None:
+    assignment = topic.assignment
+    require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
+    dates = assignment.availability(verify_extension_permit(db, assignment.number, ctx.author, permit))
+    require(not dates.is_upcoming(ctx.timestamp), Outcome.TOPIC_NOT_OPEN)
+    require(not dates.has_closed(ctx.timestamp), Outcome.TOPIC_LOCKED)
+    sql = "SELECT 1 FROM school_topic_mutes WHERE assignment = ? AND student = ?"
+    require_no_row(db, Outcome.MUTED, sql, (assignment.number, ctx.author))
+
+
+def _validate_version(
+    db: Database, topic: TopicInfo, command: TopicPost | TopicPostEdit, ctx: CommandContext
+) -> bool:
+    """Reject a version that its author may not add. Return whether they are on the staff."""
+    course = topic.assignment.course
+    require(not topic.assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
+    is_by_staff = is_staff_or_assistant(db, course, ctx.author)
+    if not is_by_staff:
+        _require_student_may_write(db, topic, command.permit, ctx)
+    written = select_int(db, f"SELECT {version_count_sql('?', '?')}", (command.assignment, ctx.author))
+    limit = limits.MAX_STAFF_TOPIC_VERSIONS if is_by_staff else limits.MAX_STUDENT_TOPIC_VERSIONS
+    require(written < limit, Outcome.TOO_MANY_TOPIC_POSTS)
+    require(len(command.content.ciphertext) <= limits.MAX_TOPIC_POST_BYTES, Outcome.INVALID)
+    require(command.content.student is not None, Outcome.WRONG_KEY)
+    validate_encrypted_item(db, course, ctx.author, command.content)
+    require_new_item(db, ctx)
+    return is_by_staff
+
+
+def _store_version(
+    db: Database,
+    topic: TopicInfo,
+    command: TopicPost | TopicPostEdit,
+    ctx: CommandContext,
+    *,
+    post: int,
+    is_by_staff: bool,
+) -> bool:
+    """Store a version, and return whether it is shared.
+
+    A class key that cannot be used is dropped, because the mode or the keys may have changed while the
+    command was waiting.
+    """
+    course = topic.assignment.course
+    store_item(
+        db,
+        command,
+        ctx,
+        TopicPostContent.TYPE,
+        command.content,
+        course=course,
+        assignment=command.assignment,
+        student=ctx.author,
+    )
+    insert(db, "school_topic_versions", version=ctx.record_id, post=post, position=ctx.index)
+    class_key = command.class_key
+    if class_key is None or not is_topic_key(db, course, topic.stable_id, class_key.key):
+        return False
+    if not is_by_staff and (topic.holds_posts or not is_holder(db, class_key.key, ctx.author)):
+        return False
+    set_recipient(db, ctx.record_id, CLASS, class_key)
+    return True
+
+
+@rule(
+    TopicPost,
+    582,
+    N_("{who} tried to post in a discussion."),
+    N_("{who} posted in the discussion “{subject}” in “{course}”."),
+    erase=erase_items,
+    since=2,
+)
+def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> RuleResult:
+    topic = require_topic(db, command.assignment)
+    is_by_staff = _validate_version(db, topic, command, ctx)
+    if command.parent is not None:
+        parent = require_post(db, command.assignment, command.parent)
+        require(parent.post == command.parent and parent.parent is None, Outcome.UNKNOWN_POST)
+    post = ctx.record_id
+    is_shared = _store_version(db, topic, command, ctx, post=post, is_by_staff=is_by_staff)
+    insert(
+        db,
+        "school_topic_posts",
+        post=post,
+        assignment=command.assignment,
+        parent=command.parent,
+        author=ctx.author,
+        is_by_staff=is_by_staff,
+        latest=post,
+        timestamp=ctx.timestamp,
+        position=ctx.index,
+    )
+    return topic.assignment.rule_result(
+        (post, is_shared),
+        Changes.DISCUSSIONS if is_by_staff else COUNTED_POST_CHANGES,
+        student=None if is_shared else ctx.author,
+    )
+
+
+@rule(
+    TopicPostEdit,
+    583,
+    N_("{who} tried to edit a post in a discussion."),
+    N_("{who} edited their post in the discussion “{subject}” in “{course}”."),
+    erase=erase_items,
+    since=2,
+)
+def _apply_topic_post_edit(db: Database, command: TopicPostEdit, ctx: CommandContext) -> RuleResult:
+    topic = require_topic(db, command.assignment)
+    is_by_staff = _validate_version(db, topic, command, ctx)
+    post = require_post(db, command.assignment, command.post)
+    require(post.author == ctx.author, Outcome.NOT_OWNER)
+    require(not post.is_hidden, Outcome.POST_HIDDEN)
+    is_shared = _store_version(db, topic, command, ctx, post=post.post, is_by_staff=is_by_staff)
+    db.execute("UPDATE school_topic_posts SET latest = ? WHERE post = ?", (ctx.record_id, post.post))
+    return topic.assignment.rule_result(
+        (post.post, ctx.record_id, is_shared), Changes.DISCUSSIONS, student=None if is_shared else ctx.author
+    )
+
+
+def _share_versions(
+    db: Database, command: TopicPostShare, ctx: CommandContext, *, approve: bool
+) -> RuleResult:
+    topic = require_topic(db, command.assignment)
+    course = topic.assignment.course
+    shared = []
+    for entry in command.keys:
+        post = require_post(db, command.assignment, entry.version)
+        require_staff_for_student(db, course, post.author, ctx)
+        require(is_topic_key(db, course, topic.stable_id, entry.class_key.key), Outcome.UNKNOWN_ITEM)
+        was_shared = select_int(db, f"SELECT {is_shared_sql('?')}", (entry.version,))
+        if approve or was_shared or post.is_by_staff or not topic.holds_posts:
+            shared.append(entry)
+    for entry in shared:
+        set_recipient(db, entry.version, CLASS, entry.class_key)
+    return RuleResult(
+        tuple(entry.version for entry in shared),
+        Changes.DISCUSSIONS,
+        course=course,
+        subject=topic.assignment.title,
+        subject_index=topic.assignment.position,
+        audited=approve,
+        assignment=command.assignment,
+    )
+
+
+@rule(
+    TopicPostShare,
+    584,
+    N_("{who} tried to give a class access to a discussion."),
+    N_("{who} gave the class access to a discussion in “{course}”."),
+    since=2,
+)
+def _apply_topic_post_share(db: Database, command: TopicPostShare, ctx: CommandContext) -> RuleResult:
+    return _share_versions(db, command, ctx, approve=False)
+
+
+@rule(
+    TopicPostApprove,
+    585,
+    N_("{who} tried to approve posts in a discussion."),
+    N_("{who} approved posts in the discussion “{subject}” in “{course}”."),
+    since=2,
+)
+def _apply_topic_post_approve(db: Database, command: TopicPostApprove, ctx: CommandContext) -> RuleResult:
+    return _share_versions(db, command, ctx, approve=True)
+
+
+@rule(
+    TopicRepliesSeen,
+    586,
+    N_("{who} tried to mark a reply as read."),
+    N_("{who} read a reply."),
+    since=2,
+)
+def _apply_topic_replies_seen(db: Database, command: TopicRepliesSeen, ctx: CommandContext) -> RuleResult:
+    course = require_topic(db, command.assignment).assignment.course
+    for reply in command.replies:
+        parent = require_post(db, command.assignment, reply).parent
+        is_addressee = (
+            parent is not None and require_post(db, command.assignment, parent).author == ctx.author
+        )
+        require(is_addressee, Outcome.NOT_OWNER)
+    sql = "UPDATE school_topic_posts SET is_seen = 1 WHERE post = ?"
+    db.executemany(sql, [(reply,) for reply in command.replies])
+    return RuleResult(
+        command.replies,
+        Changes.DISCUSSIONS,
+        course=course,
+        audited=False,
+        assignment=command.assignment,
+        student=ctx.author,
+    )

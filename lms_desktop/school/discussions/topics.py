@@ -1,0 +1,208 @@
+"""The tables of class discussions, and the state of a topic.
+
+A topic is an assignment whose submission type is `SubmissionType.DISCUSSION`. Closing the assignment locks
+it. A post has one or more versions, each an encrypted item for its author and their staff. The ID of a post
+is that of its first version.
+
+A version is *shared* once it has the recipient `CLASS`, whose wrapped key is the item key encrypted with a
+topic key. Until then no classmate can decrypt it. A student's version is *held* while it is not shared
+because of the topic's mode.
+"""
+
+from typing import Final, NamedTuple
+
+from lms_desktop.school.courses.assignments import (
+    Assignment,
+    AssignmentInfo,
+    SubmissionType,
+    TopicMode,
+    require_active_assignment,
+)
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.remote import Remote
+from lms_desktop.school.rules import register_tables, require_row
+from lms_desktop.school.schema import Database
+
+CLASS: Final = -2
+"""The recipient of a shared version. The ``key`` of its wrapped key is the ID of a topic key."""
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_topic_posts (
+    post INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    parent INTEGER,
+    author INTEGER NOT NULL,
+    is_by_staff INTEGER NOT NULL,
+    latest INTEGER NOT NULL, -- its newest version
+    is_hidden INTEGER NOT NULL DEFAULT 0,
+    is_seen INTEGER NOT NULL DEFAULT 0, -- by the author of its parent
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_topic_posts_topic ON school_topic_posts (assignment, author, position);
+CREATE INDEX IF NOT EXISTS school_topic_posts_author ON school_topic_posts (author);
+CREATE INDEX IF NOT EXISTS school_topic_posts_parent ON school_topic_posts (parent);
+CREATE TABLE IF NOT EXISTS school_topic_versions (
+    version INTEGER PRIMARY KEY,
+    post INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_topic_versions_post ON school_topic_versions (post, position);
+CREATE TABLE IF NOT EXISTS school_topic_reports (
+    post INTEGER NOT NULL,
+    reporter INTEGER NOT NULL,
+    version INTEGER NOT NULL,
+    is_open INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (post, reporter)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_topic_mutes (
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (assignment, student)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_revealed_topics (assignment INTEGER PRIMARY KEY);
+""")
+
+_IS_REVEALED = "EXISTS (SELECT 1 FROM school_revealed_topics z WHERE z.assignment = a.assignment)"
+IS_TOPIC_SQL: Final = f"r.submission_type = {SubmissionType.DISCUSSION:d}"
+"""Whether the revision ``r`` is of a topic."""
+HOLDS_POSTS_SQL: Final = f"""(r.topic_mode = {TopicMode.APPROVE_FIRST:d}
+    OR (r.topic_mode = {TopicMode.HIDDEN_UNTIL_REVEALED:d} AND NOT {_IS_REVEALED}))"""
+"""Whether the topic ``a``, with the revision ``r``, holds students' new versions."""
+
+
+def is_shared_sql(version: str) -> str:
+    """Return an SQL condition: `version`, an SQL expression, has been shared with the class."""
+    return (
+        f"EXISTS (SELECT 1 FROM school_item_recipients y WHERE y.item = {version} AND y.recipient = {CLASS})"
+    )
+
+
+def is_erased_sql(item: str) -> str:
+    """Return an SQL expression: whether the version or key `item`, an SQL expression, has been erased."""
+    return f"(SELECT y.staff_wrapped_key = x'00' FROM school_items y WHERE y.item = {item})"
+
+
+def first_post_sql(assignment: str, student: str, column: str = "timestamp") -> str:
+    """Return an SQL expression for a student's first counted post in a topic, which is NULL without one.
+
+    Every post or reply counts unless staff have hidden it, even while it is held.
+
+    Args:
+        assignment: An SQL expression, like `student`.
+        column: ``timestamp`` for its cluster time, or ``post`` for its ID.
+    """
+    return f"""(SELECT fp.{column} FROM school_topic_posts fp
+        WHERE fp.assignment = {assignment} AND fp.author = {student} AND NOT fp.is_hidden
+        ORDER BY fp.position LIMIT 1)"""
+
+
+def version_count_sql(assignment: str, author: str) -> str:
+    """Return an SQL expression for how many posts and edits a person has made in a topic."""
+    return f"""(SELECT count(*) FROM school_topic_posts o
+        CROSS JOIN school_topic_versions v ON v.post = o.post
+        WHERE o.assignment = {assignment} AND o.author = {author})"""
+
+
+class TopicInfo(NamedTuple):
+    """The fields of a topic that rules need."""
+
+    assignment: AssignmentInfo
+    stable_id: int
+    holds_posts: bool
+
+
+def require_topic(db: Database, number: int) -> TopicInfo:
+    """Return a topic. Reject the command if there is none with this ID, or its course is archived."""
+    assignment = require_active_assignment(db, number)
+    sql = f"""
+        SELECT a.stable_id, {HOLDS_POSTS_SQL}
+        FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.assignment = ? AND {IS_TOPIC_SQL}"""
+    return TopicInfo(assignment, *require_row(db, Outcome.NOT_A_TOPIC, sql, (number,)))
+
+
+class PostInfo(NamedTuple):
+    """The fields of a post that rules need."""
+
+    post: int
+    parent: int | None
+    author: int
+    is_by_staff: bool
+    is_hidden: bool
+
+
+def require_post(db: Database, assignment: int, version: int) -> PostInfo:
+    """Return the post that has this ID or version. Reject the command unless it is in the topic."""
+    sql = """
+        SELECT p.post, p.parent, p.author, p.is_by_staff, p.is_hidden
+        FROM school_topic_versions v CROSS JOIN school_topic_posts p ON p.post = v.post
+        WHERE v.version = ? AND p.assignment = ?"""
+    return PostInfo(*require_row(db, Outcome.UNKNOWN_POST, sql, (version, assignment)))
+
+
+class TopicRow(Row):
+    """A topic as one person sees it.
+
+    Attributes:
+        stable_id: The ID to which its keys are bound. See `AssignmentRow`.
+        is_archived: It or its course is archived.
+        is_locked: Staff have closed it by hand.
+        holds_posts: Students' new posts wait for approval, or for the topic to be revealed.
+        is_instructor: The person teaches the whole course.
+        is_assistant: They are a teaching assistant of one of its groups.
+        is_student: They are enrolled.
+        versions: How many posts and edits they have made in it.
+    """
+
+    course: int
+    assignment: int
+    stable_id: int
+    content: Assignment
+    is_archived: bool
+    is_locked: bool
+    holds_posts: bool
+    is_instructor: bool
+    is_assistant: bool
+    is_student: bool
+    is_muted: bool
+    versions: int
+
+    @property
+    def is_staff(self) -> bool:
+        """Whether the person is an instructor or a teaching assistant of the course."""
+        return self.is_instructor or self.is_assistant
+
+
+_STAFF = "SELECT 1 FROM school_staff f WHERE f.course = a.course AND f.person = :reader"
+_TOPICS = f"""
+SELECT a.course, a.assignment, a.stable_id, r.content, a.archived OR k.archived AS is_archived,
+    a.closed AS is_locked, {HOLDS_POSTS_SQL} AS holds_posts,
+    EXISTS ({_STAFF} AND f."group" = 0) AS is_instructor,
+    EXISTS ({_STAFF} AND f."group" <> 0) AS is_assistant,
+    EXISTS (SELECT 1 FROM school_enrolments e
+        WHERE e.course = a.course AND e.student = :reader AND e.active) AS is_student,
+    EXISTS (SELECT 1 FROM school_topic_mutes m
+        WHERE m.assignment = a.assignment AND m.student = :reader) AS is_muted,
+    {version_count_sql("a.assignment", ":reader")} AS versions
+FROM school_assignments a
+JOIN school_revisions r ON r.revision = a.revision
+JOIN school_courses k ON k.course = a.course
+WHERE {IS_TOPIC_SQL}
+"""
+
+
+@query(remote=Remote("reader"))
+def get_topic(db: Database, assignment: int, reader: int) -> list[TopicRow]:
+    """Return a topic as `reader` sees it, or no rows if the assignment is not a published topic."""
+    params = {"assignment": assignment, "reader": reader}
+    return fetch_rows(TopicRow, db.execute(f"{_TOPICS} AND a.assignment = :assignment", params))
+
+
+@query
+def list_topics(db: Database, course: int, reader: int) -> list[TopicRow]:
+    """Return a course's published topics as `reader` sees them, oldest first."""
+    sql = f"{_TOPICS} AND a.course = :course ORDER BY a.position"
+    return fetch_rows(TopicRow, db.execute(sql, {"course": course, "reader": reader}))

@@ -1,0 +1,1 @@
+"""The posts of a class discussion, for its students and staff."""
