@@ -45,7 +45,7 @@ from lms_desktop.school.home_access.gateway import (
     list_visible_blob_uses,
     run_remote_query,
 )
-from lms_desktop.school.messages.threads import ThreadCreate
+from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate, ThreadPost
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.receipt_verification import get_collector
@@ -68,6 +68,8 @@ COMMANDS: Final = frozenset(
         MaterialRead,
         TutorExchange,
         ThreadCreate,
+        ThreadPost,
+        ReplySeen,
         DeviceRevoke,
         RejectionSeen,
         UnsentWorkReport,

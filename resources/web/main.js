@@ -162,7 +162,7 @@ async function showFailure(node, error) {
   const fallback = h("p", { class: "banner danger", role: "alert" }, message);
   const args = { message, route: attrsOf(node).part.args.route ?? null };
   const content = await call("shell.failure", args).catch(() => fallback);
-  if (node.parentNode !== byId("navigation")) await replaceContent(node, content);
+  if (!byId("navigation").contains(node)) await replaceContent(node, content);
 }
 
 function enterScreen(node) {

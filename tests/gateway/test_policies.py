@@ -27,6 +27,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -208,8 +209,16 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
     topics, topic_secrets = await plant_posts(room)
     ids += topics
+    await sending.message_students(staff, course=room.course, students=[classmate.person.number], text=SECRET)
+    (thread,) = await threads.list_course_threads(staff)
+    reply = await threads.post_reply(staff, question=thread.question, text=SECRET)
+    for number, about in ((other, None), (room.course, selected)):
+        await threads.publish_class_answer(staff, course=number, assignment=about, title=SECRET, text=SECRET)
+    ids.append(thread.question)
     secrets = {
         **topic_secrets,
+        "classmate's thread": encode(thread.question),
+        "reply to a classmate": encode(reply.record_id),
         "hidden content": SECRET.encode(),
         "classmate's name": classmate.person.name.encode(),
         "classmate's submission": encode(work.submission),

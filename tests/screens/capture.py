@@ -48,6 +48,7 @@ from lms_desktop.trust.keyring import generate_invitation_code
 from lms_desktop.views.courses.dialogs import CourseDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog, PairingCodeDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
+from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.messages.reply_form import PagePickerDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog
@@ -292,6 +293,7 @@ async def capture_staff_messages(camera: Camera, window: AppWindow, course: int,
     page.thread_view._toggle_conversation()
     await wait_for_layout()
     camera.capture("staff-messages-class", window)
+    await camera.capture_dialog("new-message", window, NewMessageDialog(page, page.context))
     page.reply.text.clear()
     await camera.capture_dialog(
         "page-picker", window, PagePickerDialog(window, window.shell.context, course, lambda _: None)

@@ -10,7 +10,7 @@ from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
-from lms_desktop.client.messages import threads
+from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
@@ -109,6 +109,9 @@ async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
         await threads.ask_instructor(student, course=classroom.course, text="May I talk to you?")
     ).record_id
     await threads.post_reply(staff, question=question, text="Come at noon.")
+    await sending.message_students(
+        staff, course=classroom.course, assignment=essay, students=[student.person.number], text="Well done."
+    )
 
     newcomer = await school.first_sign_in(node, await people.add_person(classroom.admin, person=STUDENTS[2]))
     await course.enrol(staff, course=classroom.course, students=(newcomer.person.number,))

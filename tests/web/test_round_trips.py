@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from lms_desktop.client.link import Link
+from lms_desktop.client.messages import threads
 from lms_desktop.protocol.rpc import Request
 from lms_desktop.web.screens import grades, shell
 from tests.client import pdfs
@@ -55,7 +56,10 @@ def test_screens_send_independent_queries_together(classroom: Classroom, tmp_pat
         for work in graded:
             await submit_file(phone.student, work, pdfs.sample(tmp_path))
             await grade_sample(classroom.instructor, classroom.course, work, phone.student.person.number)
+        question = await threads.ask_instructor(phone.student, course=classroom.course, text="Why?")
         routes = {
+            "messages": "messages",
+            "thread": f"thread/{question.record_id}",
             "to do": "",
             "course": f"course/{classroom.course}",
             "assignment": f"assignment/{classroom.assignment}",
@@ -71,6 +75,8 @@ def test_screens_send_independent_queries_together(classroom: Classroom, tmp_pat
             }
             counts["totals"] = await count_round_trips(link, grades.totals(app))
         assert counts == {
+            "messages": 2,
+            "thread": 2,
             "to do": 2,
             "course": 3,
             "assignment": 3,

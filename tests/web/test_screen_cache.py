@@ -11,6 +11,7 @@ from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.settings import save_access_settings
+from lms_desktop.client.messages.sending import message_students
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.gateway.admission import Admission
@@ -43,12 +44,14 @@ SECRETS = (
     "Chickenpox",
     "Bring boots",
     "Field trip",
+    "See me at noon",
+    "sent you a message",
 )
 """Texts that the page shows after `plant_secrets`, and must never store."""
 
 
 async def plant_secrets(classroom: Classroom, folder: Path) -> int:
-    """Give the first student a grade, overrides and an announcement. Return the graded assignment."""
+    """Give the first student a grade, overrides, an announcement and a message. Return the graded work."""
     staff = classroom.instructor
     student = classroom.students[0]
     graded = await new_assignment(classroom)
@@ -70,6 +73,9 @@ async def plant_secrets(classroom: Classroom, folder: Path) -> int:
     )
     await announcements.publish(
         staff, course=classroom.course, content=Announcement("Field trip", "Bring boots")
+    )
+    await message_students(
+        staff, course=classroom.course, students=[student.person.number], text="See me at noon"
     )
     return graded
 

@@ -262,10 +262,23 @@ class ReleaseLine:
 
 @dataclass(frozen=True, slots=True)
 class ReleasePreview:
-    """The grades that a release would publish or withhold."""
+    """The grades that a release would publish or withhold.
+
+    Attributes:
+        shows_answers_early: Results include a quiz's answer key, and some students still have attempts left.
+    """
 
     assignment: int
     lines: tuple[ReleaseLine, ...]
+    shows_answers_early: bool = False
+
+    def only_for(self, students: Collection[int]) -> "ReleasePreview":
+        """Return a preview that withholds everyone else's grade, and all that is released with it."""
+        lines = tuple(
+            dataclasses.replace(line, will_release=line.will_release and line.row.student in students)
+            for line in self.lines
+        )
+        return dataclasses.replace(self, lines=lines)
 
     @property
     def release_count(self) -> int:
@@ -786,7 +799,20 @@ async def preview_release(
         elif will_release:
             reason = _release_warning(row)
         lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts))
-    return ReleasePreview(assignment, tuple(lines))
+    return ReleasePreview(
+        assignment, tuple(lines), _shows_answers_early(grading_list, await session.now_ms())
+    )
+
+
+def _shows_answers_early(grading_list: GradingList, now: int) -> bool:
+    quiz = grading_list.row.quiz
+    if quiz is None or not quiz.show_answers:
+        return False
+    return any(
+        len({version.attempt for version in row.versions}) < quiz.attempts
+        for row in grading_list.rows
+        if not (row.exempt or row.availability.has_closed(now))
+    )
 
 
 def _release_warning(row: GradingRow) -> str:

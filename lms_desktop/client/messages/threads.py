@@ -8,7 +8,7 @@ import asyncio
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, takewhile
 
 from msgspec.structs import asdict
 
@@ -53,6 +53,7 @@ from lms_desktop.school.messages.threads import (
     list_threads_of_student,
     list_unanswered_counts,
 )
+from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor.tutor import DocumentRow
 from lms_desktop.wire import at_version
 
@@ -109,6 +110,7 @@ class Post:
     unread: bool = False
     error: str = ""
     read_ms: int | None = None
+    is_erased: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,36 +181,57 @@ async def load_thread(session: Session, *, question: int) -> MessageThread:
         InvalidInputError: It has not synced yet, or the user is neither its student nor course staff.
     """
     row = await _get_thread_row(session, question)
-    documents_by_id = await _load_documents(session, row.course)
-    (summary,) = await _load_summaries(session, [row])
-    rows: list[ThreadRow | PostRow] = [row, *await session.query(list_posts, question)]
+    documents_by_id, (summary,), replies, answers, exchanges = await asyncio.gather(
+        _load_documents(session, row.course),
+        _load_summaries(session, [row]),
+        session.query(list_posts, question),
+        list_class_answers(session, course=row.course),
+        _load_linked_exchanges(session, row),
+    )
     decrypted = await _decrypt(session, row.student, [row], QuestionContent)
-    decrypted += await _decrypt(session, row.student, rows[1:], PostContent)
+    decrypted += await _decrypt(session, row.student, replies, PostContent)
+    rows: list[ThreadRow | PostRow] = [row, *replies]
     posts = [
         _to_post(post_row, content, documents_by_id)
         for post_row, content in zip(rows, decrypted, strict=True)
     ]
-    for answer in await list_class_answers(session, course=row.course):
-        if answer.question == question:
-            posts.append(_class_answer_to_post(answer))
+    posts += [_class_answer_to_post(answer) for answer in answers if answer.question == question]
     posts.sort(key=lambda post: post.posted_ms)
-    course = await get_course(session, row.course)
+    is_staff = row.student != session.person.number and (await get_course(session, row.course)).is_staff
     quiz_item = decrypted[0].quiz_item if isinstance(decrypted[0], QuestionContent) else None
-    exchanges = await _load_linked_exchanges(session, row)
-    return MessageThread(summary, tuple(posts), exchanges, course.is_staff, quiz_item)
+    return MessageThread(summary, tuple(posts), exchanges, is_staff, quiz_item)
+
+
+def unread_items(thread: MessageThread) -> list[int]:
+    """Return what to pass to `mark_read` once a student sees a thread.
+
+    A message that awaits rewrapping after a passphrase reset stays unread, and so do those after it.
+    """
+    unread = (post for post in thread.posts if post.unread)
+    readable = takewhile(lambda post: post.is_erased or not post.error, unread)
+    return [post.post for post in readable if post.post is not None]
 
 
 async def list_class_answers(session: Session, *, course: int | None = None) -> tuple[PublishedAnswer, ...]:
     """Return the class answers of one course, or of all the user's courses, newest first."""
     course_ids = [course] if course is not None else [row.course for row in await list_courses(session)]
-    answers = []
-    for course_id in course_ids:
-        documents_by_id = await _load_documents(session, course_id)
-        for row in await session.query(school_threads.list_class_answers, course_id, session.person.number):
-            answers.append(
-                PublishedAnswer(**asdict(row), sources=_resolve_citations(documents_by_id, row.pages))
-            )
-    return tuple(sorted(answers, key=lambda answer: answer.timestamp, reverse=True))
+    per_course = await asyncio.gather(*(_load_class_answers(session, number) for number in course_ids))
+    return tuple(sorted(chain.from_iterable(per_course), key=lambda answer: answer.timestamp, reverse=True))
+
+
+async def _load_class_answers(session: Session, course: int) -> list[PublishedAnswer]:
+    rows = await session.query(school_threads.list_class_answers, course, session.person.number)
+    has_citations = any(row.pages for row in rows)
+    documents_by_id = await _load_documents(session, course) if has_citations else {}
+    return [
+        PublishedAnswer(**asdict(row), sources=_resolve_citations(documents_by_id, row.pages)) for row in rows
+    ]
+
+
+async def count_unsent(session: Session) -> int:
+    """Return how many of the student's messages and replies are still in the node's outbox."""
+    kinds = (ThreadCreate.KIND, ThreadPost.KIND)
+    return sum(item.kind in kinds and not item.state.is_settled for item in await session.outbox())
 
 
 async def load_counts(session: Session) -> DiscussionCountsRow:
@@ -354,12 +377,12 @@ async def _get_thread_row(session: Session, question: int) -> ThreadRow:
     rows = await session.query(get_thread, question)
     if not rows:
         raise InvalidInputError(
-            _("This question has not synced to this computer yet."),
+            _("This thread has not synced to this computer yet."),
             hint=_("Try again after this computer has synced."),
         )
     row = rows[0]
     if row.student != session.person.number and not (await get_course(session, row.course)).teaches:
-        raise InvalidInputError(_("Only its author and course staff can view this question."))
+        raise InvalidInputError(_("Only the student and course staff can view this thread."))
     return row
 
 
@@ -435,6 +458,7 @@ def _to_post(
         unread=is_staff and row.seen is None,
         error=str(decrypted) if isinstance(decrypted, CannotDecryptError) else "",
         read_ms=row.seen,
+        is_erased=row.ciphertext == ERASED_CIPHERTEXT,
     )
 
 

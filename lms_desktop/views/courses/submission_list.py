@@ -28,6 +28,7 @@ from lms_desktop.school.revisions import ReaderRow
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.views.courses.form_dialog import FormDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
@@ -435,6 +436,12 @@ class SubmissionListPage(StudentListPage):
             _("Grant e&xtension ..."), "submission_list.extend", on_click=self._open_extension_dialog
         )
         exempt = button(_("Exe&mpt ..."), "submission_list.exempt", on_click=self._open_exemption_dialog)
+        self._remind = button(
+            _("Send remi&nder ..."),
+            "submission_list.remind",
+            tooltip=_("Message students who have not submitted"),
+            on_click=self._open_message_dialog,
+        )
         filters: dict[str, Callable[[SubmissionStatusRow], bool]] = {
             N_("Not submitted"): lambda status: status.is_outstanding,
             N_("Submitted"): lambda status: status.submission is not None,
@@ -443,7 +450,14 @@ class SubmissionListPage(StudentListPage):
             N_("Everyone"): lambda status: True,
         }
         super().__init__(
-            context, route, columns, filters, extend, exempt, identity=lambda status: status.student
+            context,
+            route,
+            columns,
+            filters,
+            self._remind,
+            extend,
+            exempt,
+            identity=lambda status: status.student,
         )
         self.assignment_id = route.key
         self.title.hide()
@@ -464,6 +478,9 @@ class SubmissionListPage(StudentListPage):
         course = await courses_api.get_course(self.session, submission_list.row.course)
         for action in self._staff_actions:
             action.setVisible(course.is_staff)
+        is_active = not (course.archived or submission_list.row.archived)
+        expects_work = submission_list.row.content.expects_work
+        self._remind.setVisible(can_message_students(self.session) and is_active and expects_work)
         self._show_submission_list(submission_list)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
@@ -519,6 +536,11 @@ class SubmissionListPage(StudentListPage):
 
     def _selected_students(self) -> tuple[int, ...]:
         return tuple(status.student for status in self.table.selected_rows())
+
+    def _open_message_dialog(self) -> None:
+        if self.submission_list is not None:
+            row = self.submission_list.row
+            NewMessageDialog(self, self.context, course=row.course, assignment=row.assignment).open()
 
     def _open_extension_dialog(self) -> None:
         ExtensionDialog(

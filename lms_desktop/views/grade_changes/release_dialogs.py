@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Set
+from collections.abc import Callable, Sequence, Set
+from functools import partial
 
 from PySide6.QtWidgets import QWidget
 
@@ -19,10 +20,10 @@ from lms_desktop.views.grade_changes.change_history import history_card
 from lms_desktop.views.grade_changes.preview import ChangesTable, conflict_banner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
-from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, vbox
+from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, hbox, label, relabel, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notifier
-from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tables import CellCheck, Column, Table
 
 
 def _content(line: ReleaseLine) -> GradeContent:
@@ -30,7 +31,12 @@ def _content(line: ReleaseLine) -> GradeContent:
 
 
 class ReleaseDialog(Dialog):
-    """Previews and confirms a release. `already_released` holds the students whose grade is unchanged."""
+    """Previews and confirms a release, to all students who are ready or to some of them.
+
+    Args:
+        already_released: The students whose grade is unchanged.
+        student: The only one to select at first. By default, all are.
+    """
 
     def __init__(
         self,
@@ -39,42 +45,83 @@ class ReleaseDialog(Dialog):
         preview: api.ReleasePreview,
         already_released: Set[int],
         on_released: Callable[[], None],
+        *,
+        student: int | None = None,
     ) -> None:
-        main = ngettext("&Release {n} grade", "&Release {n} grades", preview.release_count)
-        main = main.format(n=preview.release_count)
         super().__init__(
-            parent, "release", _("Release grades"), main, context.messages, risk="visible", width=860
+            parent, "release", _("Release grades"), "", context.messages, risk="visible", width=860
         )
         self._context = context
         self._preview = preview
-        table: Table[ReleaseLine] = Table(
+        self._ready = frozenset(line.row.student for line in preview.lines if line.will_release)
+        self._already_released = {line.row.student for line in preview.lines} & already_released - self._ready
+        self._selected = self._ready if student is None else self._ready & {student}
+        self._changes: Sequence[changes.GradeChange] = ()
+        self._summary = Banner()
+        self._effects = ChangesTable("release.changes", 4)
+        self.table = self._create_table()
+        self.table.set_rows(preview.lines)
+        self.table.fit_to_rows(5 if preview.release_count else 10)
+        self.table.select(student)
+        notice = label(
+            _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
+        )
+        actions = hbox(notice, stretch=0)
+        if len(self._ready) > 1:
+            for text, name, students in (
+                (_("Select &all"), "all", self._ready),
+                (_("Select &none"), "none", frozenset()),
+            ):
+                select = partial(self._select, students)
+                actions.addWidget(button(text, f"release.{name}", kind="link", on_click=select))
+        conflicts = [f"{line.row.name} ({line.reason})" for line in preview.lines if line.has_conflict]
+        self.add(conflict_banner(conflicts), self._summary, _stale_zero_banner(preview))
+        self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))
+        self.add(self.table, actions, self._effects, None)
+        if self._ready:
+            self.tasks.start(self._load_changes(), on_error=self.show_error)
+        self._select(self._selected)
+        self.on_submit = self._release
+        self.accepted.connect(on_released)
+
+    def _create_table(self) -> Table[ReleaseLine]:
+        check: CellCheck[ReleaseLine] = CellCheck(
+            lambda line: line.row.student in self._selected if line.will_release else None,
+            lambda line: self._select(self._selected ^ {line.row.student}),
+        )
+        return Table(
             "release.lines",
             _("Grades to release"),
             [
-                Column(_("Student"), lambda line: line.row.name, 180, strong=True),
+                Column(_("Student"), lambda line: line.row.name, 180, strong=True, check=check),
                 Column(_("Grade"), lambda line: _format_content(_content(line), line.row), 110, right=True),
                 Column(
                     "",
-                    lambda line: (
-                        _("Ready")
-                        if line.will_release
-                        else _("Released")
-                        if line.row.student in already_released
-                        else _("Skipped")
-                    ),
+                    self._describe_state,
                     100,
-                    tone=lambda line: "success" if line.will_release else "",
+                    tone=lambda line: "success" if line.row.student in self._selected else "",
                 ),
                 Column("", lambda line: line.reason, 200, muted=True),
                 Column(_("Feedback"), lambda line: " ".join(_content(line).feedback.split()), muted=True),
             ],
             identity=lambda line: line.row.student,
         )
-        table.set_rows(preview.lines)
-        table.fit_to_rows(5 if preview.release_count else 10)
-        released_count = sum(
-            line.row.student in already_released and not line.will_release for line in preview.lines
-        )
+
+    def _describe_state(self, line: ReleaseLine) -> str:
+        if line.row.student in self._selected:
+            return _("Ready")
+        return _("Released") if line.row.student in self._already_released else _("Skipped")
+
+    async def _load_changes(self) -> None:
+        release = changes.release_drafts(self._preview.assignment, self._ready)
+        course = self._preview.lines[0].row.course
+        self._changes = await changes.preview_changes(self._context.session, course, release)
+        self._select(self._selected)
+
+    def _select(self, students: frozenset[int]) -> None:
+        self._selected = students
+        count = len(students)
+        released_count = len(self._already_released)
         if released_count:
             text = ngettext(
                 "{ready} will be released now, {skipped} skipped, {n} was already released.",
@@ -83,41 +130,24 @@ class ReleaseDialog(Dialog):
             )
         else:
             text = _("{ready} will be released now, {skipped} skipped.")
-        text = text.format(
-            ready=preview.release_count, skipped=preview.withheld_count - released_count, n=released_count
+        skipped = len(self._preview.lines) - count - released_count
+        self._summary.set_message(text.format(ready=count, skipped=skipped, n=released_count), "accent")
+        relabel(
+            self.submit_button, ngettext("&Release {n} grade", "&Release {n} grades", count).format(n=count)
         )
-        conflicts = [f"{line.row.name} ({line.reason})" for line in preview.lines if line.has_conflict]
-        self.add(conflict_banner(conflicts))
-        outdated_banner = Banner("", "warning")
-        if preview.outdated_count:
-            warning = ngettext(
-                "{n} student has submitted a newer version that is not graded.",
-                "{n} students have submitted newer versions that are not graded.",
-                preview.outdated_count,
-            )
-            outdated_banner.set_message(warning.format(n=preview.outdated_count), "warning")
-        notice = label(
-            _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
-        )
-        self.add(Banner(text, "accent"), _stale_zero_banner(preview), outdated_banner)
-        self.add(_unscored_banner(preview), table, notice)
-        if rows := [line.row for line in preview.lines if line.will_release]:
-            release = changes.release_drafts(preview.assignment, {row.student for row in rows})
-            effects = ChangesTable("release.changes", 4)
-            self.add(effects)
-            self.tasks.start(effects.preview(context, rows[0].course, release), on_error=self.show_error)
-        self.submit_button.setEnabled(preview.release_count > 0)
-        self.on_submit = self._release
-        self.accepted.connect(on_released)
+        self.submit_button.setEnabled(count > 0 and not self.tasks.is_running("work"))
+        self._effects.show_changes([change for change in self._changes if change.student in students])
+        self.table.viewport().update()
 
     async def _release(self) -> None:
-        sent = await api.release_grades(self._context.session, preview=self._preview)
+        preview = self._preview.only_for(self._selected)
+        sent = await api.release_grades(self._context.session, preview=preview)
         if any(batch.is_pending for batch in sent):
             self.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")
             )
             return
-        count = self._preview.release_count
+        count = preview.release_count
         template = ngettext("Released to {n} student", "Released to {n} students", count)
         self.messages.success(template.format(n=count))
 
@@ -229,6 +259,21 @@ def _version_labels(row: GradingRow, submission: int | None) -> list[QWidget]:
     version = row.find_version(submission)
     text = _("No submission") if version is None else _("Version {number}").format(number=version.number)
     return [label(text, "muted")]
+
+
+def _outdated_banner(preview: api.ReleasePreview) -> Banner:
+    count = preview.outdated_count
+    text = ngettext(
+        "{n} student has submitted a newer version that is not graded.",
+        "{n} students have submitted newer versions that are not graded.",
+        count,
+    )
+    return Banner(text.format(n=count) if count else "", "warning")
+
+
+def _answer_key_banner(preview: api.ReleasePreview) -> Banner:
+    text = _("Results include the correct answers, and some students still have attempts left.")
+    return Banner(text if preview.shows_answers_early else "", "warning")
 
 
 def _stale_zero_banner(preview: api.ReleasePreview) -> Banner:

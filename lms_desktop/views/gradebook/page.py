@@ -23,6 +23,7 @@ from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.gradebook.grade_transfers import OfferRow
+from lms_desktop.school.messages.threads import StaffThreadCreate
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.gradebook import dialogs
@@ -131,9 +132,15 @@ class GradebookPage(Page):
             ("delete", "close", _("&Delete column ..."), lambda: start(self._delete_column())),
         ]
         statistics = ("statistics", "grades", _("S&tatistics"), lambda: start(self._show_statistics()))
-        self._more = menu_button("gradebook.more", _("&More"), [*edits, statistics])
+        remind = (
+            "remind",
+            "comment",
+            _("&Message students who have not submitted ..."),
+            lambda: start(self._remind()),
+        )
+        self._more = menu_button("gradebook.more", _("&More"), [*edits, statistics, remind])
         menu = self._more.menu()
-        *self._edit_actions, statistics_action = menu.actions()
+        *self._edit_actions, statistics_action, self._remind_action = menu.actions()
         menu.insertSeparator(statistics_action)
         self._former = menu.addAction(_("&Former students"))
         self._former.setObjectName("gradebook.more.former")
@@ -176,6 +183,7 @@ class GradebookPage(Page):
         set_visible(self.table, bool(book.lines))
         set_visible(self._empty, not book.lines)
         set_visible(self._release, not course.archived)
+        self._remind_action.setVisible(self.session.supports(StaffThreadCreate) and not course.archived)
         for action in self._report_actions:
             action.setVisible(course.is_staff)
         for action in self._edit_actions:
@@ -389,6 +397,16 @@ class GradebookPage(Page):
             if line.row.released and not line.row.has_unreleased_changes
         }
         ReleaseDialog(self, self.context, preview, released, self.context.refresh_status).open()
+
+    async def _remind(self) -> None:
+        from lms_desktop.views.messages.new_message import NewMessageDialog  # not needed for the first screen
+
+        item = self._selected_item()
+        if item is None or item.assignment is None or not item.assignment.content.expects_work:
+            raise InvalidInputError(_("Select a cell in the column of an assignment or quiz first."))
+        NewMessageDialog(
+            self, self.context, course=self._course, assignment=item.assignment.assignment
+        ).open()
 
     async def _show_statistics(self) -> None:
         dialogs.GradeStatisticsDialog(

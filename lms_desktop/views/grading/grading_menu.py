@@ -13,11 +13,13 @@ from lms_desktop.i18n import _
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
+from lms_desktop.views.messages.new_message import can_message_students
 from lms_desktop.views.screen.page import Page, Route
 from lms_desktop.views.widgets.common import (
     menu_button,
 )
 from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, choose_save_path
+from lms_desktop.views.widgets.icons import icon
 
 
 class GradingMenu:
@@ -43,6 +45,20 @@ class GradingMenu:
             ),
         )
         self.live_action = self.button.findChild(QAction, "grading.more.live")
+        menu = self.button.menu()
+        first = menu.actions()[0]
+        self.message_action = QAction(icon("comment"), _("&Message this student ..."), menu)
+        self.message_action.setObjectName("grading.more.message")
+        self.release_action = QAction(icon("send"), _("Release to this s&tudent ..."), menu)
+        self.release_action.setObjectName("grading.more.release")
+        menu.insertActions(first, [self.message_action, self.release_action])
+        menu.insertSeparator(first)
+
+    def update_student_actions(self, shown: GradingList) -> None:
+        """Disable the actions on the selected student while names are hidden, since they reveal the name."""
+        self.message_action.setVisible(can_message_students(self._page.session))
+        for action in (self.message_action, self.release_action):
+            action.setEnabled(bool(shown.rows) and not shown.hidden_names)
 
     def open_live_view(self) -> None:
         """Show who is working on the assignment now."""

@@ -46,6 +46,7 @@ from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
 from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, SubmissionCache
+from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -114,6 +115,8 @@ class GradingPage(Page):
             on_click=self.next_ungraded,
         )
         self.menu = GradingMenu(self, self._save_form, self.open_comment_bank)
+        self.menu.release_action.triggered.connect(self._release_current)
+        self.menu.message_action.triggered.connect(self._message_current)
         self.list = create_student_list(grading_badge)
         self.list.row_selected.connect(self._on_select)
         self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
@@ -266,6 +269,7 @@ class GradingPage(Page):
             is_quiz=grading_list.row.quiz is not None, can_decline=self.session.supports(VersionChoice)
         )
         self._code_actions.set_grading_list(grading_list)
+        self.menu.update_student_actions(grading_list)
         self._title.setText(grading_list.row.content.title)
         submitted = sum(student.current_version is not None for student in grading_list.rows)
         ungraded = sum(
@@ -608,7 +612,17 @@ class GradingPage(Page):
         """Save pending drafts and open the release preview."""
         self.tasks.start(self._prepare_release(), busy=self._release_button)
 
-    async def _prepare_release(self) -> None:
+    def _release_current(self) -> None:
+        if self._row is not None:
+            self.tasks.start(self._prepare_release(self._row.student), busy=self._release_button)
+
+    def _message_current(self) -> None:
+        if (row := self._row) is not None:
+            NewMessageDialog(
+                self, self.context, course=row.course, assignment=row.assignment, student=row.student
+            ).open()
+
+    async def _prepare_release(self, only: int | None = None) -> None:
         student = self._row
         saved = 0
         if student is not None and self.form.is_dirty and student.released is None:
@@ -629,7 +643,7 @@ class GradingPage(Page):
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes
         }
-        dialog = ReleaseDialog(self, self.context, preview, already_released, self.refresh)
+        dialog = ReleaseDialog(self, self.context, preview, already_released, self.refresh, student=only)
         if self.quiz is not None:
             await self.quiz.scoring.add_warnings(dialog)
         dialog.open()

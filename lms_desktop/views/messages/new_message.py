@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from PySide6.QtWidgets import QPlainTextEdit, QProgressBar, QWidget
 
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import sending
 from lms_desktop.client.messages.sending import Addressee, SendReport
@@ -14,7 +15,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.messages.threads import StaffThreadCreate
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import label, named
+from lms_desktop.views.widgets.common import ElidedLabel, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
@@ -63,8 +64,10 @@ class NewMessageDialog(Dialog):
         self.text.setFixedHeight(110)
         self.progress = named(QProgressBar(textVisible=False), "new_message.progress", _("Progress"))
         self.progress.hide()
+        self._subject = ElidedLabel("", "muted")
         course_field = form_field(_("&Course"), self.course)
         self.add(
+            self._subject,
             course_field,
             self.students,
             form_field(_("&Message"), self.text),
@@ -72,8 +75,12 @@ class NewMessageDialog(Dialog):
         )
         if course is not None:
             course_field.hide()
+        else:
+            self._subject.hide()
         if student is not None:
             self.students.hide()
+        if is_reminder or student is not None:
+            self.text.setFocus()
         self.add_status(self.progress)
         self.on_submit = self._send
         self.submit_button.setEnabled(False)
@@ -88,6 +95,10 @@ class NewMessageDialog(Dialog):
                 self.course.addItem(row.content.title, row.course)
         if not self.course.count():
             raise InvalidInputError(_("You can message only students who are enrolled in your courses."))
+        subject = [self.course.currentText()]
+        if self._assignment is not None:
+            subject.append((await get_assignment(self._session, self._assignment)).content.title)
+        self._subject.set_full_text("  ·  ".join(subject))
         self.course.currentIndexChanged.connect(self._on_course)
         await self._load_students()
 

@@ -155,9 +155,8 @@ class StudentMessagesPage(ThreadPage):
     def show_thread(self, thread: MessageThread) -> None:
         """Show a thread and mark its posts as read."""
         super().show_thread(thread)
-        for post in thread.posts:
-            if post.unread and post.post is not None:
-                self.context.run_in_background(api.mark_read(self.session, item=post.post))
+        for item in api.unread_items(thread):
+            self.context.run_in_background(api.mark_read(self.session, item=item))
 
     def _on_answer(self, answer: PublishedAnswer | None) -> None:
         if answer is None:

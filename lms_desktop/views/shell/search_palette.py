@@ -1,4 +1,4 @@
-"""The Ctrl+K palette: search for a page, course, assignment, material, discussion or person."""
+"""The Ctrl+K palette: search for a page, course, assignment, material, message or person."""
 
 from __future__ import annotations
 

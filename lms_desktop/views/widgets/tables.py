@@ -61,6 +61,7 @@ MAX_PREFERRED_WIDTH = 480  # per column, in pixels
 MEASURED_ROWS = 50
 LINK_ICON_SIZE = 16
 LINK_WIDTH = LINK_ICON_SIZE + 6  # with the gap before the text
+CHECK_WIDTH = 28  # with the gap before the text
 
 Row = TypeVar("Row")
 Index = QModelIndex | QPersistentModelIndex
@@ -80,6 +81,18 @@ class CellLink(Generic[Row]):
     icon_name: str
     describe: Callable[[Row], str]
     follow: Callable[[Row], None]
+
+
+@dataclass(frozen=True, slots=True)
+class CellCheck(Generic[Row]):
+    """A checkbox before a cell's text, toggled by a click in the cell or by Space in its row.
+
+    Attributes:
+        state: Returns whether the row is checked, or None if it has no checkbox.
+    """
+
+    state: Callable[[Row], bool | None]
+    toggle: Callable[[Row], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +120,7 @@ class Column(Generic[Row]):
     tip: Callable[[Row], str] | None = None
     presorted: bool = False
     link: CellLink[Row] | None = None
+    check: CellCheck[Row] | None = None
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
@@ -207,9 +221,7 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
             return QColor(theme.palette.muted)
         if role == Qt.ItemDataRole.FontRole and column.strong:
             return strong_font(QFont())
-        if column.link is not None and column.link.describe(row):
-            return _link_data(column.link, row, role)
-        return None
+        return _control_data(column, row, role)
 
     def sort(self, column: int, order: Qt.SortOrder = Qt.SortOrder.AscendingOrder) -> None:
         self._sorted_by = (self.columns[column], order) if 0 <= column < len(self.columns) else None
@@ -244,6 +256,15 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         return [rows[number] for number in numbers]
 
 
+def _control_data(column: Column[Row], row: Row, role: int) -> Any:
+    if role == Qt.ItemDataRole.CheckStateRole and column.check is not None:
+        states = {True: Qt.CheckState.Checked, False: Qt.CheckState.Unchecked, None: None}
+        return states[column.check.state(row)]
+    if column.link is not None and column.link.describe(row):
+        return _link_data(column.link, row, role)
+    return None
+
+
 def _link_data(link: CellLink[Row], row: Row, role: int) -> Any:
     if role == Qt.ItemDataRole.DecorationRole:
         return icon(link.icon_name, "accent")
@@ -252,6 +273,10 @@ def _link_data(link: CellLink[Row], row: Row, role: int) -> Any:
 
 def _link_hint(link: CellLink[Row], row: Row) -> str:
     return _("{action} (Alt+Enter)").format(action=link.describe(row))
+
+
+def _controls_width(column: Column[Any]) -> int:
+    return (LINK_WIDTH if column.link else 0) + (CHECK_WIDTH if column.check else 0)
 
 
 def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
@@ -376,6 +401,7 @@ class Table(QTableView, Generic[Row]):
             self.setSortingEnabled(True)
         self.doubleClicked.connect(lambda index: self.row_activated.emit(self.rows.row_at(index.row())))
         self.selectionModel().selectionChanged.connect(lambda *_: self.row_selected.emit(self.selected_row()))
+        self.clicked.connect(lambda index: self._toggle(self.rows.row_at(index.row()), index.column()))
         theme.changed.connect(self.viewport().update)
         self.horizontalScrollBar().rangeChanged.connect(lambda *_: self._update_height())
 
@@ -459,7 +485,7 @@ class Table(QTableView, Generic[Row]):
         column = self.rows.columns[number]
         is_prose = column.tone is None and not column.right
         limit = (column.width or MIN_STRETCH_WIDTH) if is_prose else MAX_PREFERRED_WIDTH
-        limit += LINK_WIDTH if column.link else 0
+        limit += _controls_width(column)
         limit = min(limit, self.viewport().width())  # Scrolling would not show any more of the column.
         return max(min(needed, limit), self.title_width(number), self.horizontalHeader().minimumSectionSize())
 
@@ -474,7 +500,7 @@ class Table(QTableView, Generic[Row]):
         metrics = QFontMetrics(strong_font(self.font()) if column.strong else self.font())
         texts = [column.text(row) for row in self.rows.rows[:MEASURED_ROWS]]
         padding = TEXT_EXTRA_WIDTH if column.tone is None else CELL_EXTRA_WIDTH
-        padding += LINK_WIDTH if column.link else 0
+        padding += _controls_width(column)
         return max(map(metrics.horizontalAdvance, texts), default=0) + padding
 
     def fit_to_rows(self, max_rows: int = 12) -> None:
@@ -512,14 +538,23 @@ class Table(QTableView, Generic[Row]):
                 self.scrollTo(self.rows.index(number, 0))
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Activate the selected row on Enter, and follow its link on Alt+Enter."""
+        """Activate the selected row on Enter, follow its link on Alt+Enter and check it on Space."""
         row = self.selected_row()
-        if row is None or event.key() not in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+        checkable = [number for number, column in enumerate(self.rows.columns) if column.check]
+        if row is not None and checkable and event.key() == Qt.Key.Key_Space:
+            self._toggle(row, checkable[0])
+        elif row is None or event.key() not in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             super().keyPressEvent(event)
         elif event.modifiers() & Qt.KeyboardModifier.AltModifier and (link := self._link):
             link.follow(row)
         else:
             self.row_activated.emit(row)
+
+    def _toggle(self, row: Row, column: int) -> None:
+        check = self.rows.columns[column].check
+        if check is not None and check.state(row) is not None:
+            check.toggle(row)
+            self.update_rows([row])
 
     @property
     def _link(self) -> CellLink[Row] | None:

@@ -18,6 +18,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.courses.plan_items import ItemKind, list_plan_items
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed, to_local
+from lms_desktop.school.messages.threads import list_unread_replies
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
     list_graded_assignments,
@@ -48,8 +49,10 @@ from lms_desktop.web.elements import (
     storable_with_dates,
 )
 from lms_desktop.web.screens.announcements import announcement_rows
+from lms_desktop.web.screens.messages import unread_row
 
 MAX_NEW_GRADES = 3
+MAX_NEW_MESSAGES = 3
 
 
 async def show(app: App) -> Element:
@@ -57,12 +60,13 @@ async def show(app: App) -> Element:
     student = session.person.number
     now = now_ms()
     zone = session.zone
-    notices, accommodations, received, courses, recent = await asyncio.gather(
+    notices, accommodations, received, courses, recent, replies = await asyncio.gather(
         load_author_notices(session),
         load_accommodations(session),
         list_received(session),
         session.query(list_courses, student),
         list_recent_announcements(session),
+        session.query(list_unread_replies, student),
     )
     outstanding, with_grades, quizzes = await asyncio.gather(
         session.query(list_outstanding_assignments, student, now, accommodations),
@@ -103,7 +107,7 @@ async def show(app: App) -> Element:
         if status.has_unread_grade
     ]
     unread = announcement_rows(session, (item for item in recent if item.new))
-    news = [*graded[:MAX_NEW_GRADES], *unread]
+    news = [*map(unread_row, replies[:MAX_NEW_MESSAGES]), *graded[:MAX_NEW_GRADES], *unread]
     count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")

@@ -27,7 +27,7 @@ from lms_desktop.web.elements import (
     screen,
 )
 from lms_desktop.web.screen_cache import take_copy
-from lms_desktop.web.screens import announcements, assignment, courses, due, files, grades, tutor
+from lms_desktop.web.screens import announcements, assignment, courses, due, files, grades, messages, tutor
 
 STORED_ROUTES: Final = ("", "assignment", "courses", "course", "item", "material")
 """The only screens of which the device keeps a copy."""
@@ -39,7 +39,8 @@ _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
     (N_("Courses"), "book", ("courses", "course", "item", "material", "assignment", "version", "file")),
     (N_("Grades"), "grades", ("grades", "grade", "course-grades")),
-    (N_("Tutor"), "tutor", ("tutor", "conversations", "message")),
+    (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message")),
+    (N_("Tutor"), "tutor", ("tutor", "conversations")),
     (N_("Account"), "person", ("device",)),
 )
 
@@ -99,7 +100,14 @@ def _parse_id(text: str) -> int:
 
 async def navigation(app: App) -> Element:
     tabs = (
-        h("a", icon(symbol), h("span", _(label)), href=link(routes[0]), data_routes=",".join(routes))
+        h(
+            "a",
+            icon(symbol),
+            h("span", _(label)),
+            routes[0] == "messages" and part("messages.unread_badge", "changed"),
+            href=link(routes[0]),
+            data_routes=",".join(routes),
+        )
         for label, symbol, routes in _TABS
     )
     return h("nav", h("span.brand", h("img", src="icons/lms-desktop.svg", alt=""), "LMS Desktop"), tabs)
@@ -227,7 +235,11 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "course-grades": grades.show_course,
     "tutor": tutor.show,
     "conversations": tutor.show_history,
-    "message": tutor.show_message,
+    "messages": messages.show_all,
+    "thread": messages.show_thread,
+    "class-answer": messages.show_class_answer,
+    "new-message": messages.show_new,
+    "message": messages.show_form,
     "device": show_device,
 }
 """The function for each address, as in #/course/12."""

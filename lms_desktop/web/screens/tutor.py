@@ -1,4 +1,4 @@
-"""The tutor: conversations with citations, the safety message, and messages to the instructor."""
+"""The tutor: conversations with citations, and the safety message."""
 
 import asyncio
 from collections.abc import Coroutine
@@ -7,10 +7,8 @@ from functools import lru_cache, partial
 from typing import Final
 
 from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
-from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
-from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.chat import (
     DEFERRED_MESSAGE,
@@ -30,7 +28,6 @@ from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, che
 from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.tutor import RelevanceReason
-from lms_desktop.school.tutor.tutor import DocumentKind
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
@@ -44,19 +41,17 @@ from lms_desktop.web.elements import (
     disclosure,
     empty,
     h,
-    icon,
     joined,
     link,
     link_button,
     part,
-    pill,
     rows,
     screen,
     text_field,
 )
 from lms_desktop.web.rich_text import highlight, render_message
 from lms_desktop.web.screens.courses import course_row
-from lms_desktop.web.screens.files import FilesAddress, Origin
+from lms_desktop.web.screens.sources import source_card
 
 _CACHED_EXCHANGES: Final = 100
 
@@ -153,7 +148,7 @@ def _help(message: str, topic: str, question: str) -> Element:
         "section.card.help",
         h("p.verbatim", message, data_announce=bool(question)),
         h("p.muted", _("Nobody is notified unless you choose to tell an instructor.")),
-        button(_("Tell an instructor"), call("tutor.compose", topic=topic, text=text), kind="primary"),
+        button(_("Tell an instructor"), call("messages.compose", topic=topic, text=text), kind="primary"),
     )
 
 
@@ -228,7 +223,7 @@ def render_exchange(state: ExchangeState, course: int, topic: str, index: int) -
     actions = _next_step_buttons(state, topic, index)
     if _may_need_instructor(state):
         actions.append(
-            button(_("Ask the instructor"), call("tutor.compose", topic=topic, text=state.question))
+            button(_("Ask the instructor"), call("messages.compose", topic=topic, text=state.question))
         )
     unsaved = state.save_error and _("This answer could not be saved: {error}").format(error=state.save_error)
     ending = state.problem or state.failure_message or _("The answer is complete")
@@ -277,9 +272,9 @@ def _answer(state: ExchangeState, course: int) -> Content:
         return h("p", _("Practice questions are available on school computers."))
     introduction = h("p.muted", relevance_label(state)), h("p", state.reason)
     if state.nearest and state.status is not AnswerStatus.ANSWERED:
-        return introduction, h("h3", _("Closest match")), _source(state.nearest, 0, course)
+        return introduction, h("h3", _("Closest match")), source_card(state.nearest, 0, course)
     sources = () if state.reason_code in OFFER_REASONS else state.sources
-    cards = [_source(source, number, course) for number, source in enumerate(sources, 1)]
+    cards = [source_card(source, number, course) for number, source in enumerate(sources, 1)]
     if (more := len(cards) - 1) > 0 and state.reason_code not in SEQUENCE_REASONS:
         cards[1:] = [
             disclosure(ngettext("{n} more source", "{n} more sources", more).format(n=more), cards[1:])
@@ -322,19 +317,6 @@ def _records(answer: RecordAnswer) -> Element:
     )
 
 
-def _source(source: Source, number: int, course: int) -> Element:
-    is_material = source.kind is DocumentKind.MATERIAL
-    if source.kind is DocumentKind.SECTION:
-        href = link("course", course)
-    elif source.page:
-        files = FilesAddress(Origin.MATERIAL if is_material else Origin.ATTACHMENTS, source.document)
-        href = link("file", files, source.file, source.page if source.start_ms is None else source.start_ms)
-    else:
-        href = link("material" if is_material else "assignment", source.document)
-    location = h("a", number > 0 and pill(str(number), "accent"), source.location, href=href)
-    return h("div.card.source", render_message(source.quote), location)
-
-
 async def show_history(app: App, course: int) -> Element:
     session = await app.session()
     entries = []
@@ -355,42 +337,3 @@ async def resume(app: App, *, conversation: str) -> Effect:
     topic = f"{chat.course}/{chat.assignment or 0}"
     await _start(app, (await _open_chat(app, topic, chat)).recheck_safety())
     return Effect(go=link("tutor", topic))
-
-
-async def compose(app: App, *, topic: str, text: str) -> Effect:
-    """Open the message form with `text`, after anything that is already in it."""
-    await app.session()  # Offline, stay on the screen that has the safety message.
-    if text.strip() not in (autosave := await app.load_autosave(f"message/{topic}")):
-        await app.save_autosave(f"message/{topic}", f"{autosave}\n\n{text}".strip())
-    return Effect(go=link("message", topic))
-
-
-async def show_message(app: App, course: int, assignment: int) -> Element:
-    topic = f"{course}/{assignment}"
-    title = (await get_course(await app.session(), course)).content.title
-    autosave = f"message/{topic}"
-    form = h(
-        "form.card",
-        text_field(_("Your message"), "text", autosave, await app.load_autosave(autosave), rows=7),
-        h(
-            "p.muted",
-            _("Your instructors and teaching assistants can see this message. Other students cannot."),
-        ),
-        banner(
-            _("They may not see it today. If you need help now, go to an adult or call the emergency number.")
-        ),
-        h("button.button.primary", icon("send"), _("Send")),
-        action=call("tutor.send_message", course=course, assignment=assignment),
-    )
-    return screen(_("Message to the instructor"), form, subtitle=title, back=link("tutor", topic))
-
-
-async def send_message(app: App, *, course: str, assignment: str, text: str) -> Effect:
-    sent = await ask_instructor(
-        await app.session(), course=int(course), assignment=int(assignment) or None, text=text
-    )
-    await app.save_autosave(f"message/{course}/{assignment}", "")
-    message = _("Message sent. Replies appear under Messages on school computers.")
-    if sent.is_pending:
-        message = _("Your message will be delivered later. If you need help now, go to an adult.")
-    return Effect(message, go=link("tutor", course, assignment))

@@ -34,6 +34,7 @@ from lms_desktop.school.people.people import list_accounts
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.records import list_records
 from tests.e2e.lab import DAY_MS, Classroom, sign_in
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
@@ -221,5 +222,38 @@ def test_erased_answers_neither_return_nor_block_a_reopening(classroom: Classroo
         grade = (await scored_row(classroom, quiz)).saved_grade
         assert grade is not None
         assert grade.points == 200
+
+    asyncio.run(run())
+
+
+def test_release_to_one_student_keeps_the_answer_key_from_the_others(classroom: Classroom) -> None:
+    staff = classroom.instructor
+    chosen, other = classroom.students
+
+    async def can_read_key(student: Session) -> bool:
+        records = await load_records(student, QuizReview, course=classroom.course, history=True)
+        return any(b"Lisbon" in record.content.inline for record in records)
+
+    async def run() -> None:
+        quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
+        await take(chosen, quiz, "Porto")
+        await scored_row(classroom, quiz)
+        assert (await grades.preview_release(staff, assignment=quiz.assignment)).shows_answers_early
+        await take(other, quiz, "Porto")
+        await scored_row(classroom, quiz)
+        preview = await grades.preview_release(staff, assignment=quiz.assignment)
+        assert (preview.release_count, preview.shows_answers_early) == (2, False)
+        await grades.release_grades(staff, preview=preview.only_for({chosen.person.number}))
+        await eventually(lambda: can_read_key(chosen))
+        rows = await staff.query(
+            list_records, QuizReview.TYPE, staff.person.number, classroom.course, quiz.assignment
+        )
+        assert {row.student: row.is_released for row in rows} == {
+            chosen.person.number: True,
+            other.person.number: False,
+        }
+        assert not await can_read_key(other)
+        remaining = await grades.preview_release(staff, assignment=quiz.assignment)
+        assert [line.row.student for line in remaining.lines if line.will_release] == [other.person.number]
 
     asyncio.run(run())

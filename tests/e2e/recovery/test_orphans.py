@@ -50,7 +50,7 @@ from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
 
 Recovered = tuple[DemoSchool, OrphanedIds]
-ORPHANS = 19
+ORPHANS = 20
 MANUAL = [CourseUnenrol, CourseEnrol, GradeDraft]
 
 
@@ -99,9 +99,14 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
         == MARKED
     )
 
-    (question,) = await student.query(list_student_threads, student.person.number)
-    assert (await staff.decryptor.decrypt_as_staff(question, QuestionContent)).text == "May I talk to you?"
-    (reply,) = await student.query(list_posts, question.question)
+    from_student, from_staff = sorted(
+        await student.query(list_student_threads, student.person.number), key=lambda row: row.is_from_staff
+    )
+    assert student.decryptor.decrypt_as_student(from_staff, QuestionContent).text == "Well done."
+    assert (
+        await staff.decryptor.decrypt_as_staff(from_student, QuestionContent)
+    ).text == "May I talk to you?"
+    (reply,) = await student.query(list_posts, from_student.question)
     assert student.decryptor.decrypt_as_student(reply, PostContent).text == "Come at noon."
 
     (comment,) = await comment_bank.list_comments(staff, course=lost.new_course)

@@ -6,6 +6,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.audit.audit import list_erasable_entries
 from lms_desktop.school.courses.courses import CourseArchive, CourseUnenrol
 from lms_desktop.school.courses.drafts import DraftSave
+from lms_desktop.school.home_access.gateway import run_remote_query
 from lms_desktop.school.messages import threads
 from lms_desktop.school.messages.threads import (
     ClassAnswer,
@@ -16,6 +17,7 @@ from lms_desktop.school.messages.threads import (
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import Role
+from lms_desktop.wire import encode
 from tests.school.world import Classroom, fake_encrypted_item
 
 CONTENT = fake_encrypted_item(student=1)
@@ -152,3 +154,25 @@ def test_message_is_the_students_data_and_the_senders_publication(classroom: Cla
     assert is_own(classroom.ann) == [True]
     assert is_own(classroom.instructor) == [False]
     assert is_own(classroom.bo) == []
+
+
+def test_gateway_serves_a_thread_only_to_its_student(classroom: Classroom) -> None:
+    world = classroom.world
+    thread = send(classroom, classroom.ann)
+    world.accept(classroom.instructor, ThreadPost(thread, CONTENT))
+    world.accept(classroom.instructor, ClassAnswer(classroom.course, None, None, "When?", "Friday.", ()))
+
+    def count_rows(student: int, name: str, *arguments: int) -> int:
+        return len(run_remote_query(world.db, student, (), name, encode(arguments)))
+
+    for name, argument in (
+        ("get_thread", thread),
+        ("list_posts", thread),
+        ("list_student_threads", classroom.ann),
+        ("list_unread_replies", classroom.ann),
+    ):
+        assert count_rows(classroom.ann, name, argument), name
+        assert not count_rows(classroom.bo, name, argument), name
+    assert count_rows(classroom.bo, "list_class_answers", classroom.course, classroom.bo)
+    assert not count_rows(classroom.bo, "list_class_answers", classroom.course, classroom.ann)
+    assert not count_rows(classroom.outsider, "list_class_answers", classroom.course, classroom.outsider)

@@ -24,11 +24,14 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import bulk_download, grades, returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_revisions import load_grade_history
+from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
+from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
@@ -39,6 +42,7 @@ from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
+from tests.views.coursework.pages import open_coursework
 from tests.views.runner import Runner
 from tests.views.school import INTERVALS, open_session
 
@@ -779,3 +783,74 @@ def test_a_lab_computers_earlier_time_is_shown_as_a_claim(grader: Actor, scenari
     grader.wait_for_text("1 hour late: ")
     assert "The device claims that it was submitted" in grader.visible_text()
     assert "on time" not in grader.visible_text()
+
+
+def test_grades_are_released_only_to_the_selected_students(grader: Actor, scenario: GradingScenario) -> None:
+    room = scenario.classroom
+    rows = committed_rows(grader, scenario)
+    for row in rows:
+        grader.run(
+            grades.save_grade_draft(
+                room.instructor, assignment=room.assignment, row=row, points=800, feedback=""
+            )
+        )
+    grader.wait_until(lambda: all(row.saved_grade for row in grader.page.list.rows.rows))
+    select_student(grader, rows[1])
+    grader.choose_menu_item("grading.more", "grading.more.release")
+    dialog = grader.dialog("release")
+    assert dialog.submit_button.text() == "&Release 1 grade"
+    grader.press("release.ok", settle=False)
+    grader.wait_until_closed("release")
+    assert [row.released is not None for row in committed_rows(grader, scenario)] == [False, True, False]
+
+    grader.press("grading.release")
+    dialog = grader.dialog("release")
+    table = dialog.table
+    assert dialog.submit_button.text() == "&Release 2 grades"
+    grader.press("release.none", settle=False)
+    assert not dialog.submit_button.isEnabled()
+    for number in (0, 1, 2):  # the second has no checkbox
+        centre = table.visualRect(table.rows.index(number, 0)).center()
+        QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=centre)
+    assert dialog.submit_button.text() == "&Release 2 grades"
+    QTest.keyClick(table, Qt.Key.Key_Space)
+    assert "1 will be released now, 1 skipped, 1 was already released." in grader.visible_text(dialog)
+    grader.press("release.ok", settle=False)
+    grader.wait_until_closed("release")
+    assert [row.released is not None for row in committed_rows(grader, scenario)] == [True, True, False]
+
+
+def test_staff_message_one_student_or_those_who_have_not_submitted(
+    grader: Actor, scenario: GradingScenario
+) -> None:
+    room = scenario.classroom
+    mia, _yusuf, zofia = (student.person for student in room.students)
+
+    def send(text: str, recipient: int) -> None:
+        dialog = grader.dialog("new_message")
+        grader.wait_until(lambda: not dialog.tasks.running)
+        assert dialog.students.selected_people() == (recipient,)
+        dialog.text.setPlainText(text)
+        grader.press("new_message.ok", settle=False)
+        grader.wait_until_closed("new_message")
+
+    select_student(grader, committed_rows(grader, scenario)[0])
+    grader.choose_menu_item("grading.more", "grading.more.message")
+    send("From grading", mia.number)
+    grader.choose_menu_item("grading.more", "grading.more.hide_names")
+    grader.wait_until(lambda: not grader.page.menu.message_action.isEnabled())
+    open_coursework(grader, room.assignment, Tab.SUBMISSIONS)
+    grader.press("submission_list.remind")
+    send("From the list", zofia.number)
+    grader.window.shell.navigate(Route("gradebook", room.course))
+    grader.settle()
+    grid = grader.window.findChild(GradeGrid)
+    grid.setCurrentIndex(grid.rows.index(0, FIRST_ITEM_COLUMN))
+    grader.choose_menu_item("gradebook.more", "gradebook.more.remind")
+    send("From the gradebook", zofia.number)
+    threads = grader.run(list_course_threads(scenario.colleague))
+    assert {(row.text, row.name, row.assignment) for row in threads} == {
+        ("From grading", mia.name, room.assignment),
+        ("From the list", zofia.name, room.assignment),
+        ("From the gradebook", zofia.name, room.assignment),
+    }

@@ -14,7 +14,7 @@ from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.client.audit.rejections import describe_key_warning, describe_reason
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
-from lms_desktop.client.formatting import format_exact_time, now_ms
+from lms_desktop.client.formatting import format_exact_time
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
 from lms_desktop.client.quizzes.collecting import (
@@ -77,7 +77,6 @@ class BackgroundScoring:
         """Add what is easily overlooked in a quiz to the release dialog."""
         results = await self.scorer.load()
         histories = results.histories
-        settings = results.quiz.settings
         attempts = [history for submitted in histories.values() for history in submitted]
         if any(
             len(history.versions) > 1 or (history.submitted and history.submitted.is_late)
@@ -93,16 +92,6 @@ class BackgroundScoring:
             release.add(Banner(text, "warning"))
         if any(history.is_start_missing for history in attempts):
             text = _("Some attempts have no recorded start. The quiz's Attempts tab shows which.")
-            release.add(Banner(text, "warning"))
-        rows = [
-            row
-            for row in results.grading_list.rows
-            if not (row.exempt or row.availability.has_closed(now_ms()))
-        ]
-        if settings.show_answers and any(
-            len(histories.get(row.student, ())) < settings.attempts for row in rows
-        ):
-            text = _("Results include the correct answers, and some students still have attempts left.")
             release.add(Banner(text, "warning"))
 
     async def _run(self) -> None:

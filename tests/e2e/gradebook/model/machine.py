@@ -388,6 +388,11 @@ class SchoolYear(RuleBasedStateMachine):
     async def release(self, student: str, title: str) -> None:
         await self._release(self._course_of(student), title)
 
+    @rule(student=STUDENTS, title=titles("essay", "report", "quiz"))
+    @blocking
+    async def release_to_student(self, student: str, title: str) -> None:
+        await self._release(self._course_of(student), title, only=student)
+
     @rule(student=STUDENTS, title=titles("essay", "report"), percent=PERCENTS)
     @blocking
     async def regrade(self, student: str, title: str, percent: int) -> None:
@@ -772,14 +777,13 @@ class SchoolYear(RuleBasedStateMachine):
             item.due = due
             item.closes = closes
 
-    async def _release(self, course: Course, title: str) -> None:
-        number, students, preview = (
-            course.items[title],
-            {self.ids[name] for name in course.model.students},
-            None,
-        )
+    async def _release(self, course: Course, title: str, only: str | None = None) -> None:
+        number = course.items[title]
+        names = [name for name in course.model.students if only in (None, name)]
+        students = {self.ids[name] for name in names}
+        preview = None
         if title != "oral":
-            preview = await grades.preview_release(self.staff, assignment=number)
+            preview = (await grades.preview_release(self.staff, assignment=number)).only_for(students)
             students = {line.row.student for line in preview.lines if line.will_release}
         async with self._previewed(course, changes.release_drafts(number, students)):
             if preview is None:
@@ -787,7 +791,7 @@ class SchoolYear(RuleBasedStateMachine):
             elif students:
                 await grades.release_grades(self.staff, preview=preview)
             item = course.model.items[title]
-            for student in filter(item.can_release, course.model.students):
+            for student in filter(item.can_release, names):
                 item.work[student].released = item.work[student].draft
 
     async def _answer(

@@ -52,6 +52,17 @@ def state(templates: Templates, tmp_path: Path) -> Iterator[SchoolYear]:
     machine.teardown()
 
 
+def test_release_to_one_student_leaves_the_other_drafts(state: SchoolYear) -> None:
+    state.start(Scheme())
+    for student in ("mia", "yusuf"):
+        state.submit(student, "essay")
+        state.grade(student, "essay", 90)
+        state.take_quiz(student, "aa")
+    state.release_to_student("mia", "essay")
+    state.release_to_student("yusuf", "quiz")
+    state.check(everything=True)
+
+
 def test_an_answer_that_needs_review_counts_once_it_is_marked(state: SchoolYear) -> None:
     state.start(Scheme(), answers="ba")
     state.take_quiz("mia", "a?", release=True)

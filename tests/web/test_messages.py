@@ -1,0 +1,85 @@
+"""Messages on the web page, run natively against a real gateway."""
+
+import pytest
+
+from lms_desktop.client.courses import course
+from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
+from lms_desktop.client.messages import sending, threads
+from lms_desktop.web.elements import call
+from lms_desktop.web.screens import messages
+from tests.e2e.lab import Classroom
+from tests.support.polling import eventually
+from tests.web.test_app import Phone, with_phone
+from tests.web.test_screens import Tab, go_offline
+
+
+def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classroom: Classroom) -> None:
+    staff = classroom.instructor
+
+    async def scenario(phone: Phone) -> None:
+        everyone = [student.person.number for student in classroom.students]
+        await sending.message_students(
+            staff, course=classroom.course, assignment=classroom.assignment, students=everyone, text="See me."
+        )
+        await course.archive_assignment(staff, assignment=classroom.assignment)
+        (own,) = await threads.list_threads_with(staff, student=everyone[0])
+        (other,) = await threads.list_threads_with(staff, student=everyone[1])
+        async with phone.tab() as app:
+            tab = Tab(app)
+
+            async def is_read() -> bool:
+                return await messages.unread_badge(app) is None
+
+            assert "1 unread" in (await tab.run(call("messages.unread_badge"))).text
+            assert (await tab.open("messages")).count("See me.") == 1
+            with pytest.raises(InvalidInputError, match="not available"):
+                await tab.open(f"thread/{other.question}")
+            await tab.open("")
+            assert "See me." in await tab.follow(f"{staff.person.name} sent you a message")
+            await eventually(is_read)
+            assert {row.question: row.unread for row in await threads.list_course_threads(staff)} == {
+                own.question: 0,
+                other.question: 1,
+            }
+
+            await go_offline(phone, app)
+            await tab.run(tab.find("input"), text="At noon?")
+            with pytest.raises(NodeUnreachableError):
+                await tab.press("Send", text="At noon?")
+            phone.is_online = True
+            await eventually(lambda: app.status.state == "online")
+            await tab.open()
+            await tab.press("Send", text=tab.find("value"))
+            assert "At noon?" in await tab.open()
+            assert not any(b"At noon?" in value for value in phone.storage.values())
+            assert (await threads.load_counts(staff)).unanswered == 1
+
+    with_phone(classroom, scenario)
+
+
+def test_student_starts_a_thread_and_reads_the_class_answer(classroom: Classroom) -> None:
+    staff = classroom.instructor
+
+    async def scenario(phone: Phone) -> None:
+        async with phone.tab() as app:
+            tab = Tab(app)
+
+            async def is_read() -> bool:
+                return await messages.unread_badge(app) is None
+
+            assert "No messages yet" in await tab.open("messages")
+            await tab.follow("New message")
+            await tab.press("Send", text="Is there a test?")
+            assert "Unanswered" in tab.root.text
+            await threads.publish_class_answer(
+                staff, course=classroom.course, title="The test", text="Friday."
+            )
+            assert not await is_read()
+            await tab.open("messages")
+            assert "Friday." in await tab.follow("The test")
+            await eventually(is_read)
+            await course.unenrol(staff, course=classroom.course, student=phone.student.person.number)
+            await tab.open("messages")
+            assert "no longer in this course" in await tab.follow("Is there a test?")
+
+    with_phone(classroom, scenario)
