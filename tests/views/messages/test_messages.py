@@ -259,7 +259,7 @@ def test_thread_list_supports_filters_and_keyboard_navigation(omar: Actor) -> No
     assert page.list.selected_row().question == 1
     page.course.setCurrentIndex(page.course.findText("Marine Biology"))
     assert [card.question for card in page.list.rows.rows] == [2]
-    page.state.setCurrentIndex(3)
+    page.state.setCurrentText("All")
     page.course.setCurrentIndex(0)
     assert [card.question for card in page.list.rows.rows] == [1, 2, 3]
     page.tasks.cancel()
