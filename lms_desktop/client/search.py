@@ -46,6 +46,7 @@ class SearchKind(StrEnum):
     QUESTION = "question"
     ANSWER = "answer"  # an answer shared with the class
     PERSON = "person"
+    STUDENT = "student"  # one whom the user teaches
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,10 +86,12 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
     )
     unlisted = {status.assignment for status in statuses if not status.is_listed}
     entries: list[SearchEntry] = []
+    people: list[SearchEntry] = []
     for course in sorted(await list_courses(session, archived=True), key=lambda course: course.archived):
         entries += await _content_entries(session, course, unlisted)
         entries += await _message_entries(session, course)
-        entries += await _people_entries(session, course)
+        people += await _people_entries(session, course)
+    entries += _merge_students(people)
     if session.person.role is Role.ADMINISTRATOR:
         for person in await session.query(list_people):
             entries.append(
@@ -199,11 +202,8 @@ async def _announcement_entries(session: Session) -> list[SearchEntry]:
 
 
 async def _people_entries(session: Session, course: CourseRow) -> list[SearchEntry]:
-    """Return a student's instructors, an instructor's students, or an assistant's group.
-
-    Administrators get none here, because their index lists the whole school.
-    """
-    if session.person.role is Role.ADMINISTRATOR:
+    """Return a student's instructors, an instructor's students, or an assistant's group."""
+    if session.person.role is Role.ADMINISTRATOR and not course.teaches:
         return []
     members = await session.query(list_members, course.course)
     if course.is_assistant:
@@ -212,9 +212,22 @@ async def _people_entries(session: Session, course: CourseRow) -> list[SearchEnt
         visible = [member for member in members if member.group in assisted]
     else:
         visible = [member for member in members if member.staff != course.is_staff]
-    return [
-        _entry(SearchKind.PERSON, member.person, course, member.name, member.username) for member in visible
-    ]
+    kind = SearchKind.STUDENT if course.teaches else SearchKind.PERSON
+    return [_entry(kind, member.person, course, member.name, member.username) for member in visible]
+
+
+def _merge_students(people: Sequence[SearchEntry]) -> list[SearchEntry]:
+    """Give each student one entry that names all their courses, because they have one page."""
+    students: dict[int, SearchEntry] = {}
+    for entry in people:
+        if entry.kind is not SearchKind.STUDENT:
+            continue
+        first = students.setdefault(entry.number, entry)
+        if first is not entry:
+            students[entry.number] = replace(
+                first, course_title=f"{first.course_title}, {entry.course_title}"
+            )
+    return [*students.values(), *(entry for entry in people if entry.kind is not SearchKind.STUDENT)]
 
 
 async def _message_entries(session: Session, course: CourseRow) -> list[SearchEntry]:

@@ -42,6 +42,8 @@ from lms_desktop.school.submissions.submission_status import (
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import StudentButton
+from lms_desktop.views.students.attention import AttentionSection
 from lms_desktop.views.submissions.sync_status import pending_rewrap_text
 from lms_desktop.views.tutor.skills import review_cards
 from lms_desktop.views.widgets.common import (
@@ -61,7 +63,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.icons import IconLabel, IconTile
 from lms_desktop.views.widgets.layouts import MasonryLayout
-from lms_desktop.views.widgets.lists import LazyList, ListCard
+from lms_desktop.views.widgets.lists import LazyList, ListCard, with_menu
 from lms_desktop.views.widgets.theme import course_role
 
 MIN_MAIN_WIDTH, MIN_SIDE_WIDTH = 480, 320  # pixels per column of cards
@@ -206,6 +208,13 @@ class DashboardPage(Page):
 class TeachingDashboard(DashboardPage):
     """Base class for dashboards that include the courses the user teaches."""
 
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context, route)
+        self.attention = AttentionSection(self)
+
+    def on_leave(self) -> None:
+        self.attention.stop()
+
     def build_grading_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
         """Return the "To grade" card, unless there is nothing to grade or release."""
         waiting = [item for item in overview.to_grade if item.to_grade or item.drafts]
@@ -234,13 +243,14 @@ class TeachingDashboard(DashboardPage):
         ]
 
     def build_side_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
-        """Return the cards for unanswered questions and unread materials."""
+        """Return the cards for unanswered questions, students who need attention and unread materials."""
         questions = overview.unanswered[:MAX_QUESTIONS]
         heading = _("Unanswered questions")
         return [
             *_list_card(
                 "unanswered", heading, questions, self._build_question_row, overview.unanswered_count
             ),
+            *self.attention.build_cards(),
             *_list_card("unread", _("Unread materials"), overview.unread_materials, self._build_unread_row),
         ]
 
@@ -273,10 +283,10 @@ class TeachingDashboard(DashboardPage):
             on_click=lambda: self.navigate_to("grading", item.assignment, item.title),
         )
 
-    def _build_question_row(self, card: ThreadSummary) -> RowButton:
+    def _build_question_row(self, card: ThreadSummary) -> QWidget:
         text = " ".join(replace_tex(card.text).split()) or card.error
         age = _("waiting {age}").format(age=card.age) if card.age else _("new")
-        return list_row(
+        row = list_row(
             f"dashboard.question.{card.question}",
             text,
             _subtitle(card.name, card.course_title),
@@ -288,6 +298,9 @@ class TeachingDashboard(DashboardPage):
             wrap=True,
             on_click=lambda: self.navigate_to("staff_questions", 0, _("Messages"), card.question),
         )
+        link = StudentButton(self.context, f"dashboard.question_student.{card.question}")
+        link.set_student(card.student, card.name)
+        return with_menu(row, link)
 
     def _build_missing_row(self, items: list[SubmissionStatusRow]) -> RowButton:
         first = items[0]
@@ -513,10 +526,11 @@ class InstructorDashboard(TeachingDashboard):
         overview = await api.load_instructor_overview(self.session)
         self.show_overview(overview, pending)
         self.refresh_after(item.due for item in overview.to_grade)
+        self.attention.schedule()
 
     def show_overview(self, overview: api.InstructorOverview, pending: tuple[RewrapApproval, ...]) -> None:
         """Rebuild the cards if the data has changed."""
-        if not self.needs_render(overview, pending):
+        if not self.needs_render(overview, pending, self.attention.report):
             return
         self.show_announcements(overview.announcements)
         self._colours = overview.colours
@@ -548,6 +562,7 @@ class AdministratorDashboard(TeachingDashboard):
         pending = await self.context.rewrapper.pending_approvals()
         self.show_overview(await api.load_administrator_overview(self.session), pending)
         self.tasks.start(self._check_space(), key="free_space")
+        self.attention.schedule()
 
     async def _check_space(self) -> None:
         """Separate from `load`, so that a storage node that is off cannot delay the page."""
@@ -557,7 +572,7 @@ class AdministratorDashboard(TeachingDashboard):
 
     def show_overview(self, overview: api.AdministratorOverview, pending: tuple[RewrapApproval, ...]) -> None:
         """Rebuild the cards if the data has changed."""
-        if not self.needs_render(overview, pending, self._space_warning):
+        if not self.needs_render(overview, pending, self._space_warning, self.attention.report):
             return
         teaching = overview.teaching
         self._colours = teaching.colours

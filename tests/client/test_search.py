@@ -69,7 +69,7 @@ def test_instructor_finds_all_students_and_assistant_only_their_group() -> None:
     def people(person: int, role: Role = Role.INSTRUCTOR) -> list[tuple[str, bool]]:
         index = asyncio.run(build_index(cast(Any, FakeSession(world, person, role))))
         return [
-            (item.entry.title, item.entry.is_staff) for item in index if item.entry.kind is SearchKind.PERSON
+            (item.entry.title, item.entry.is_staff) for item in index if item.entry.kind is SearchKind.STUDENT
         ]
 
     assert people(class_.instructor) == [("Ann Lee", True), ("Bo Chan", True)]

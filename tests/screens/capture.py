@@ -398,6 +398,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
         "course-grades", window, Route("course_grades", first.course, item=rows[0].student)
     )
     await camera.capture_page("student-page", window, Route("student_page", rows[0].student, rows[0].name))
+    await camera.capture_page("needs-attention", window, Route("attention", 0, "Needs attention"))
     await course_screens(camera, window, page)
     await item_bank_screens(camera, window)
     await material_screens(camera, school, window)

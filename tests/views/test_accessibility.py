@@ -101,6 +101,8 @@ def reachable_routes(actor: Actor) -> list[Route]:
             Route("coursework", assignment, "Task"),
             Route("read_status", page.materials[0].material, "Reading"),
             Route("staff_questions"),
+            Route("student_page", next(iter(page.progress), 0)),
+            Route("attention"),
             Route("tutor", page.row.course, page.row.content.title),
         ],
         Role.ADMINISTRATOR: [

@@ -41,6 +41,14 @@ class GradeItem:
         return not self.archived and self.grading is not GradingType.UNGRADED
 
     @property
+    def expects_work(self) -> bool:
+        """Whether it is a current assignment that students must submit, whether or not it is graded."""
+        row = self.assignment
+        if row is None or self.archived:
+            return False
+        return row.content.expects_work and not (row.quiz is not None and row.quiz.practice)
+
+    @property
     def id(self) -> int:
         """An assignment's stable ID, or the slot of the column's manual grades."""
         return self.rule.item
@@ -89,6 +97,7 @@ class GradebookCell(NamedTuple):
         has_conflict: It is a manual draft that replaced a colleague's grade unseen.
         is_held: Work arrived after the closing date or was rejected, and staff have yet to accept it.
         is_held_rejected: That work was rejected.
+        released_at: When `released` was released, in Unix ms.
     """
 
     latest: GradeMark = GradeMark()
@@ -106,6 +115,7 @@ class GradebookCell(NamedTuple):
     granted: GrantedTime = NO_GRANTED_TIME
     is_held: bool = False
     is_held_rejected: bool = False
+    released_at: int | None = None
 
 
 class GradebookLine(NamedTuple):
@@ -222,8 +232,13 @@ def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookL
         _calculate_cell(book.scheme, item, cell, now)
         for item, cell in zip(book.columns, line.cells, strict=False)
     )
-    if len(cells) < len(book.columns):
-        return line._replace(cells=cells)
+    line = line._replace(cells=cells)
+    return line if len(cells) < len(book.columns) else total_line(book, line)
+
+
+def total_line(book: Gradebook, line: GradebookLine) -> GradebookLine:
+    """Derive the totals of a line that has all its cells, as `calculate_line` returned them."""
+    cells = line.cells
     marks = [
         (cell.latest if book.include_drafts else cell.released) if item.is_visible else GradeMark(exempt=True)
         for item, cell in zip(book.columns, cells, strict=True)
@@ -240,7 +255,7 @@ def calculate_line(book: Gradebook, line: GradebookLine, now: int) -> GradebookL
         total = compute_total(book.scheme, entries)
         counted = [*marks[: len(entries)], marks[-1]]
     return line._replace(
-        cells=cells, total=total, override=marks[-1].points, unreadable=_has_unreadable(counted), terms=terms
+        total=total, override=marks[-1].points, unreadable=_has_unreadable(counted), terms=terms
     )
 
 

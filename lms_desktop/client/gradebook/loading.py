@@ -117,7 +117,7 @@ class GradebookLoader:
         self._complete = complete
 
     @classmethod
-    async def open(
+    async def open(  # noqa: PLR0913
         cls,
         session: Session,
         course: int,
@@ -127,6 +127,7 @@ class GradebookLoader:
         former: bool = False,
         previous: Self | None = None,
         complete: bool = False,
+        ungraded: bool = False,
     ) -> Self:
         """Load a course's columns, scheme and grading list.
 
@@ -135,6 +136,7 @@ class GradebookLoader:
             former: Also list the students who have left the course.
             previous: An earlier loader, whose decrypted grades are reused.
             complete: Also load what counts only under other settings: hidden columns and submission times.
+            ungraded: Also load the hidden columns of ungraded work that students must submit.
 
         Raises:
             InvalidInputError: The course does not exist.
@@ -176,7 +178,9 @@ class GradebookLoader:
             )
             for record in sorted(manual, key=lambda record: record.row.slot)
         ]
-        columns = [item for item in columns if complete or item.is_visible]
+        columns = [
+            item for item in columns if complete or item.is_visible or (ungraded and item.expects_work)
+        ]
         today = None if course_row.archived else to_local(now_ms(), session.zone).date()
         terms = select_course_terms(school_terms, columns, scheme, zone=session.zone, today=today)
         columns += _override_columns(terms)
@@ -295,6 +299,7 @@ class GradebookLoader:
                 late=is_late(status),
                 is_held=status.held is not None,
                 is_held_rejected=status.is_held_rejected,
+                released_at=status.released_at,
                 granted=granted_to(status),
                 extended=status.extended,
                 absences=status.absences,
@@ -364,6 +369,7 @@ class GradebookLoader:
                 row.item,
                 not row.is_released,
                 has_conflict=row.conflicting and not row.is_released,
+                released_at=released[key].released_at if key in released else None,
             )
             for key, row in latest.items()
         }

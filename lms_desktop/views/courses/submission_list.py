@@ -18,6 +18,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
+from lms_desktop.client.students.taught import list_taught_students
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
@@ -31,12 +32,14 @@ from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import choose_save_path, form_field, line_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+from lms_desktop.views.widgets.places import PlaceKeeper, take_place
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -326,7 +329,7 @@ STATE_BADGES = {
 }
 
 
-class StudentListPage(Page):
+class StudentListPage(Page, PlaceKeeper):
     """Base class for pages that show a filterable table of students with CSV export."""
 
     def __init__(
@@ -376,7 +379,12 @@ class StudentListPage(Page):
         self.title.setText(title)
         self.summary.setText(summary)
         self.statuses = statuses
+        if (index := take_place(self)) is not None:
+            self.filter.setCurrentIndex(index)
         self.apply_filter()
+
+    def place(self) -> int:
+        return self.filter.currentIndex()
 
     def apply_filter(self) -> None:
         """Show the rows that match the selected filter, and their count."""
@@ -415,7 +423,13 @@ class SubmissionListPage(StudentListPage):
     def __init__(self, context: PageContext, route: Route) -> None:
         zone = context.zone
         columns: list[Column[SubmissionStatusRow]] = [
-            Column(_("Name"), lambda status: status.name, strong=True, presorted=True),
+            Column(
+                _("Name"),
+                lambda status: status.name,
+                strong=True,
+                presorted=True,
+                link=student_link(context, lambda status: (status.student, status.name)),
+            ),
             Column(_("Username"), lambda status: status.username, 130, muted=True),
             Column(
                 _("Status"),
@@ -568,8 +582,15 @@ class ReadStatusPage(StudentListPage):
     )
 
     def __init__(self, context: PageContext, route: Route) -> None:
+        self._taught: frozenset[int] = frozenset()
         columns: list[Column[ReaderRow]] = [
-            Column(_("Name"), lambda status: status.name, strong=True, presorted=True),
+            Column(
+                _("Name"),
+                lambda status: status.name,
+                strong=True,
+                presorted=True,
+                link=student_link(context, self._student_of),
+            ),
             Column(_("Username"), lambda status: status.username, 160, muted=True),
             Column(
                 _("Status"),
@@ -591,7 +612,11 @@ class ReadStatusPage(StudentListPage):
         }
         super().__init__(context, route, columns, filters, identity=lambda status: status.person)
 
+    def _student_of(self, reader: ReaderRow) -> tuple[int, str] | None:
+        return (reader.person, reader.name) if reader.person in self._taught else None
+
     async def load(self) -> None:
+        self._taught = await list_taught_students(self.session)
         statuses = await submission_list_api.list_readers(
             self.session, self.route.key, self.route.item or "material"
         )

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from operator import attrgetter
 from typing import Any
 
-from PySide6.QtCore import QSignalBlocker, Qt, Signal
+from PySide6.QtCore import QSignalBlocker, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QFont, QGuiApplication, QKeyEvent, QKeySequence, QPainter
 from PySide6.QtWidgets import (
     QAbstractItemDelegate,
@@ -27,8 +27,11 @@ from lms_desktop.client.grading.grade_csv import UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
+from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
-from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel
+from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.places import PlaceKeeper, TablePlace, take_place
+from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel, is_link_key
 from lms_desktop.views.widgets.theme import theme
 
 FIRST_ITEM_COLUMN = 1
@@ -208,6 +211,8 @@ class GradebookModel(RowsModel[GradebookLine]):
             return plain_tooltip(self.headerData(section, orientation) or "")
         if orientation == Qt.Orientation.Vertical and role == _Role.DisplayRole and section < self.rowCount():
             return self._name_text(self.row_at(section))
+        if orientation == Qt.Orientation.Vertical and role == _Role.DecorationRole:
+            return icon(STUDENT_ICON, "accent")
         return super().headerData(section, orientation, role)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
@@ -320,8 +325,11 @@ class _GradeDelegate(QStyledItemDelegate):
             self._model.enter(index, editor.text(), editor.before)
 
 
-class GradeGrid(QTableView):
-    """Emits `open_requested` on Enter, `student_clicked(line)` and `paste_requested(text)`."""
+class GradeGrid(QTableView, PlaceKeeper):
+    """Emits `open_requested` on Enter and `paste_requested(text)`.
+
+    Emits `student_clicked(line)` on a click on a name, or on Alt+Enter in its row.
+    """
 
     open_requested = Signal()
     student_clicked = Signal(object)
@@ -366,6 +374,21 @@ class GradeGrid(QTableView):
             self.rows.set_rows([shown.get(key, line) for key, line in lines.items()])
         if selected is not None and not self.currentIndex().isValid():
             self._select_cell(*selected)
+        if place := take_place(self):
+            QTimer.singleShot(0, self, lambda: self._return_to(place))  # once the page has shown the grid
+
+    def place(self) -> TablePlace:
+        index = self.currentIndex()
+        cell = (self.rows.row_at(index.row()).student, index.column()) if index.isValid() else None
+        return TablePlace.of(self, cell)
+
+    def _return_to(self, place: TablePlace) -> None:
+        place.restore_order(self)
+        students = list(map(_STUDENT, self.rows.rows))
+        student, column = place.selection or (None, 0)
+        if student in students:
+            self.setCurrentIndex(self.rows.index(students.index(student), column))
+        place.restore_view(self)
 
     def _selected_cell(self) -> tuple[int, int] | None:
         """Return the student and item ID of the current cell, if it is a grade."""
@@ -398,6 +421,8 @@ class GradeGrid(QTableView):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         if self.state() == QTableView.State.EditingState or not self.currentIndex().isValid():
             super().keyPressEvent(event)
+        elif is_link_key(event):
+            self.student_clicked.emit(self.rows.row_at(self.currentIndex().row()))
         elif event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             self.open_requested.emit()
         elif event.key() == Qt.Key.Key_Delete:

@@ -7,11 +7,11 @@ from PySide6.QtGui import QColor, QFont, QFontMetrics, QPainter
 from PySide6.QtWidgets import QHeaderView, QStyleOptionHeader, QWidget
 
 from lms_desktop.views.widgets.common import strong_font
-from lms_desktop.views.widgets.tables import PADDING
+from lms_desktop.views.widgets.tables import LINK_WIDTH, PADDING
 from lms_desktop.views.widgets.theme import theme
 
 ROW_HEIGHT = 32
-NAME_WIDTH = 176
+NAME_WIDTH = 176 + LINK_WIDTH
 ITEM_WIDTH = 94
 MAX_ITEM_WIDTH = 130
 MAX_TITLE_LINES = 4
@@ -43,12 +43,14 @@ class NameHeader(QHeaderView):
         self.setProperty("role", "names")
         self.setDefaultSectionSize(ROW_HEIGHT)
         self.setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
+        self.setCursor(Qt.CursorShape.PointingHandCursor)
         self.setSectionsClickable(True)
 
     def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
         super().initStyleOptionForIndex(option, section)
         metrics = QFontMetrics(strong_font(self.font()))
-        option.text = metrics.elidedText(option.text, Qt.TextElideMode.ElideMiddle, NAME_WIDTH - 2 * PADDING)
+        width = NAME_WIDTH - LINK_WIDTH - 2 * PADDING
+        option.text = metrics.elidedText(option.text, Qt.TextElideMode.ElideMiddle, width)
 
     def sizeHint(self) -> QSize:
         return QSize(NAME_WIDTH, ROW_HEIGHT)

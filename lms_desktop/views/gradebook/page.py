@@ -9,6 +9,7 @@ from functools import partial
 from itertools import chain, islice
 from pathlib import Path
 
+from PySide6.QtCore import QSignalBlocker
 from PySide6.QtWidgets import QCheckBox
 from shiboken6 import isValid
 
@@ -32,6 +33,7 @@ from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
 from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import open_student
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -51,6 +53,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction
+from lms_desktop.views.widgets.places import PlaceKeeper, take_place
 
 PAINT_DELAY_S = 0.05  # lets Qt paint what is already loaded before background work competes with it
 _LINE_AREAS = Changes.GRADES | Changes.SUBMISSIONS | Changes.PROGRESS
@@ -62,7 +65,7 @@ _EXPORTS = {
 }
 
 
-class GradebookPage(Page):
+class GradebookPage(Page, PlaceKeeper):
     """The Gradebook tab of a course."""
 
     reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
@@ -87,7 +90,7 @@ class GradebookPage(Page):
         self.table.rows.reverted.connect(lambda key: context.messages.resolved.emit(f"gradebook.{key}"))
         self.table.open_requested.connect(self._open_cell)
         self.table.rows.cleared.connect(self._on_edit)
-        self.table.student_clicked.connect(self._open_student)
+        self.table.student_clicked.connect(lambda line: open_student(context, line.student, line.name))
         self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
         self._status = ElidedLabel("", "small")
         self._show_status("")
@@ -158,8 +161,19 @@ class GradebookPage(Page):
         """Show what the page is waiting for or, if `text` is empty, how to enter grades."""
         self._status.set_full_text(text or _("Type or paste points. EX exempts."))
 
+    def place(self) -> tuple[bool, bool]:
+        return self._drafts.isChecked(), self._former.isChecked()
+
+    def _restore_options(self) -> None:
+        if place := take_place(self):
+            has_drafts, has_former = place
+            with QSignalBlocker(self._drafts), QSignalBlocker(self._former):
+                self._drafts.setChecked(has_drafts)
+                self._former.setChecked(has_former)
+
     async def load(self) -> None:
         """Show the first screen of grades, and mark every line for loading."""
+        self._restore_options()
         self._complete.clear()
         self._window = self.window()  # a preview may outlive the page
         loader = await GradebookLoader.open(
@@ -438,9 +452,6 @@ class GradebookPage(Page):
             self, self._course, folder / portable_name(book.title), then_print=then_print
         ).open()
 
-    def _open_student(self, line: GradebookLine) -> None:
-        self.context.navigate(Route("course_grades", self._course, line.name, line.student))
-
     def _open_cell(self) -> None:
         """Open a cell's submission or editor. The username opens the first ungraded submission."""
         index = self.table.currentIndex()
@@ -451,7 +462,7 @@ class GradebookPage(Page):
         if is_username and columns[0].assignment:
             item = columns[next((number for number, cell in enumerate(line.cells) if cell.needs_grading), 0)]
         if item is None:
-            self._open_student(line)
+            self.context.navigate(Route("course_grades", self._course, line.name, line.student))
         elif item.assignment is not None:
             self.context.navigate(Route("grading", item.assignment.assignment, item.title, line.student))
         elif self.table.rows.book.can_edit(item):

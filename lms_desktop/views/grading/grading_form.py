@@ -155,8 +155,9 @@ class GradingForm(QWidget):
         reserve_space(self._history)
         reserve_space(self.resubmit_button)
         feedback_area = self._create_feedback_area()
+        self._heading = hbox(self._name, gap=2, stretch=0)
         layout = vbox(
-            self._name,
+            self._heading,
             hbox(self._state, None, self._history, self.rubric_button),
             self._rubric_area,
             hbox(self._points_field, self._completion_field, None),
@@ -168,6 +169,11 @@ class GradingForm(QWidget):
         layout.setStretchFactor(self._rubric_area, 2)
         layout.setStretchFactor(feedback_area, 1)
         self.setLayout(layout)
+
+    def set_name_button(self, name_button: QWidget) -> None:
+        """Put a button in front of the student's name."""
+        self._heading.insertWidget(0, name_button)
+        name_button.lower()  # `tab_order` follows the order of children
 
     def _create_feedback_area(self) -> QWidget:
         """Return the feedback with the points' error, which borrows its space instead of moving the field."""

@@ -49,6 +49,7 @@ from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, Submi
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import StudentButton, open_student, student_link
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser, default_file
 from lms_desktop.views.viewer.file_view import FileView
@@ -117,11 +118,13 @@ class GradingPage(Page):
         self.menu = GradingMenu(self, self._save_form, self.open_comment_bank)
         self.menu.release_action.triggered.connect(self._release_current)
         self.menu.message_action.triggered.connect(self._message_current)
-        self.list = create_student_list(grading_badge)
+        self.list = create_student_list(grading_badge, student_link(context, self._student_of))
         self.list.row_selected.connect(self._on_select)
         self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
         self._failed_version: SubmissionRow | None = None  # The row as it was when opening failed.
         self.form = GradingForm(context.zone, self.session.person.number)
+        self._student_button = StudentButton(context, "grading.student_page")
+        self.form.set_name_button(self._student_button)
         viewer = self._build_viewer()
         self.list.row_activated.connect(lambda _row: self._focus_score())
         self._connect_form()
@@ -129,7 +132,7 @@ class GradingPage(Page):
         for pane, min_width in zip(panes, (130, 400, 250), strict=True):
             pane.setMinimumWidth(min_width)
         name = _("Students, submission and grade")
-        splitter = make_splitter("grading.split", name, *panes, sizes=[166, 824, 332], gap=10)
+        splitter = make_splitter("grading.split", name, *panes, sizes=[188, 802, 332], gap=10)
         splitter.setStretchFactor(1, 1)
         self._claims = Banner("", "accent")
         content = QWidget()
@@ -145,6 +148,7 @@ class GradingPage(Page):
             "C": self.form.feedback.setFocus,
             "R": self.release,
             "Ctrl+Return": self.save_and_next,
+            "Alt+Return": self._open_student,
             "/": self.open_comment_bank,
             "Ctrl+/": self.open_comment_bank,
             "Ctrl+Shift+K": self.add_selection_to_bank,
@@ -304,6 +308,7 @@ class GradingPage(Page):
             self._update_current_student(grading_list)
         if names_toggled and self._row is not None:
             self._show_version(_default_version(self._row))
+        self._update_student_button()
         self.autosaver.on_grading_list_loaded(grading_list.rows, is_stale=is_stale)
 
     def _update_current_student(self, grading_list: api.GradingList) -> None:
@@ -352,6 +357,19 @@ class GradingPage(Page):
 
     # Navigation
 
+    def _student_of(self, row: GradingRow | None) -> tuple[int, str] | None:
+        """Return whose page a row links to. With hidden names, the page would reveal who it is."""
+        if row is None or self._grading_list is None or self._grading_list.hidden_names:
+            return None
+        return row.student, row.name
+
+    def _update_student_button(self) -> None:
+        self._student_button.set_student(*self._student_of(self._row) or (0, ""))
+
+    def _open_student(self) -> None:
+        if student := self._student_of(self._row):
+            open_student(self.context, *student)
+
     def move_selection(self, offset: int) -> None:
         """Select the student `offset` rows down the list, or up if it is negative."""
         rows = self.list.rows.rows
@@ -392,6 +410,7 @@ class GradingPage(Page):
         self._save_form()
         self._row = self.autosaver.with_local_edits(student)
         self.form.show_row(self._row)
+        self._update_student_button()
         self._duplicates_banner.show_student(self._row)
         self._held.show_student(self._row)
         self.annotator.show_student(student)

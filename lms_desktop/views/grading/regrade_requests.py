@@ -19,8 +19,9 @@ from lms_desktop.i18n import _
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.screen.student_links import StudentButton
 from lms_desktop.views.submissions.rubric_card import thread_card
-from lms_desktop.views.widgets.common import Banner, label, named
+from lms_desktop.views.widgets.common import Banner, hbox, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 
@@ -42,8 +43,13 @@ class RegradeSettingsDialog(Dialog):
         self.add(self._allowed, form_field(_("Until"), self._until, zone_hint(context.zone)))
         names = {row.student: row.name for row in grading_list.rows}
         for thread in grading_list.regrades.threads:
-            if thread.request.row.student in names:
-                self.add(label(names[thread.request.row.student], "small"), thread_card(thread))
+            student = thread.request.row.student
+            if student not in names:
+                continue
+            link = StudentButton(context, f"regrades.student.{thread.request.row.item}")
+            link.set_student(0 if grading_list.hidden_names else student, names[student])
+            link.clicked.connect(self.reject)  # its input is autosaved
+            self.add(hbox(link, label(names[student], "small"), None, gap=2), thread_card(thread))
         self.on_submit = self._save
         FormAutosave(self, context, str(self._assignment))
 

@@ -11,11 +11,13 @@ from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import strong_font
-from lms_desktop.views.widgets.tables import PADDING, TONE_ROLE, Column, Index, Table
+from lms_desktop.views.widgets.tables import LINK_WIDTH, PADDING, TONE_ROLE, CellLink, Column, Index, Table
 from lms_desktop.views.widgets.theme import theme
 
 
-def create_student_list(badge: Callable[[GradingRow], tuple[str, str]]) -> Table[GradingRow]:
+def create_student_list(
+    badge: Callable[[GradingRow], tuple[str, str]], link: CellLink[GradingRow]
+) -> Table[GradingRow]:
     """Create the list. `badge` returns a student's status and its colour tone."""
     column: Column[GradingRow] = Column(
         _("Student"),
@@ -23,6 +25,7 @@ def create_student_list(badge: Callable[[GradingRow], tuple[str, str]]) -> Table
         tone=lambda row: badge(row)[1],
         tip=lambda row: row.name,
         presorted=True,
+        link=link,
     )
     table = Table("grading.students", _("Students"), [column], identity=lambda row: row.student)
     table.setItemDelegate(_TwoLineDelegate(table))
@@ -40,7 +43,8 @@ class _TwoLineDelegate(QStyledItemDelegate):
         )
         small = QFont(option.font)
         small.setPointSizeF(small.pointSizeF() * 0.9)
-        box = option.rect.adjusted(PADDING, 6, -PADDING, -7)
+        left = PADDING if option.icon.isNull() else PADDING + LINK_WIDTH
+        box = option.rect.adjusted(left, 6, -PADDING, -7)
         painter.save()
         for text, font, tone, side in (
             (name, strong_font(option.font), "text", Qt.AlignmentFlag.AlignTop),

@@ -19,8 +19,10 @@ from lms_desktop.views.messages.thread_view import (
     state_badge,
 )
 from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import EmptyState, button, hbox, label, shortcut, vbox, wrap_layout
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.places import PlaceKeeper, take_place
 from lms_desktop.views.widgets.tables import Column, Table
 
 INITIAL_WIDTHS = (420, 590)  # list, thread
@@ -46,7 +48,7 @@ def _filter_value(summary: ThreadSummary) -> ThreadState | str:
     return SENT if is_sent_by_staff(summary) else summary.state
 
 
-class StaffMessagesPage(ThreadPage):
+class StaffMessagesPage(ThreadPage, PlaceKeeper):
     """The threads of all courses that the user teaches. The route's `item` preselects one."""
 
     shortcut_help = (
@@ -74,7 +76,13 @@ class StaffMessagesPage(ThreadPage):
             "staff_questions.list",
             _("Messages"),
             [
-                Column(_("Student"), lambda summary: summary.name, 104, strong=True),
+                Column(
+                    _("Student"),
+                    lambda summary: summary.name,
+                    104,
+                    strong=True,
+                    link=student_link(context, lambda summary: (summary.student, summary.name)),
+                ),
                 Column(
                     _("Message"),
                     lambda summary: " ".join(replace_tex(summary.text or summary.error).split()),
@@ -115,7 +123,12 @@ class StaffMessagesPage(ThreadPage):
         }.items():
             shortcut(self, key, action)
 
+    def place(self) -> int | None:
+        selected = self.list.selected_row()
+        return selected.question if selected else None
+
     async def load(self) -> None:
+        self._requested = take_place(self) or self._requested
         self.show_questions(await api.list_course_threads(self.session))
 
     def _compose(self) -> None:

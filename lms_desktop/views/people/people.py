@@ -16,6 +16,7 @@ from lms_desktop.client.people import people as api
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.importer import open_roster
 from lms_desktop.client.session import Role
+from lms_desktop.client.students.taught import list_taught_students
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
@@ -30,6 +31,7 @@ from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_ro
 from lms_desktop.views.people.year_end import YearEndDialog
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import Banner, MenuEntry, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
@@ -81,11 +83,18 @@ class PeoplePage(Page):
             icon_name="people",
             on_click=lambda: CohortsDialog(self, context).open(),
         )
+        self._taught: frozenset[int] = frozenset()
         self.table: Table[AccountRow] = Table(
             "people.table",
             _("People"),
             [
-                Column(_("Name"), lambda person: person.name, strong=True, presorted=True),
+                Column(
+                    _("Name"),
+                    lambda person: person.name,
+                    strong=True,
+                    presorted=True,
+                    link=student_link(context, self._student_of),
+                ),
                 Column(_("Username"), lambda person: person.username, 180, muted=True),
                 Column(_("Role"), lambda person: _(api.ROLE_LABELS[person.role]), 130),
                 Column(_("Classes"), self._format_classes, 120, tip=self._format_classes),
@@ -139,7 +148,11 @@ class PeoplePage(Page):
         reminder = _("Import the new roster to finish the year end.")
         self._year_end.set_message(reminder if self._awaits_roster else "", "warning")
         self._classes = titles_by_member(await self.session.query(list_cohorts))
+        self._taught = await list_taught_students(self.session)
         self.show_people(await api.list_accounts(self.session))
+
+    def _student_of(self, person: AccountRow) -> tuple[int, str] | None:
+        return (person.person, person.name) if person.person in self._taught else None
 
     def show_people(self, accounts: Sequence[AccountRow]) -> None:
         """Display the accounts that match the search field, and update the totals."""

@@ -14,6 +14,7 @@ from lms_desktop.client.errors import ClientError, SignedOutError, UnpublishedEr
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
+from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.client.tutor.practice import PracticeRound
 from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.i18n import _
@@ -70,6 +71,7 @@ class PageContext:
         tutor_chats: Open tutor conversations by (course, assignment). Cleared on lock.
         practice_rounds: Recent practice rounds, by their route's key and item. Cleared on lock.
         deferred_dialogs: Holds dialogs back while the app is locked.
+        attention: Finds the user's students who need attention. Cleared on lock.
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
     """
 
@@ -85,6 +87,7 @@ class PageContext:
     tutor_chats: dict[tuple[int, int | None], TutorChat]
     practice_rounds: dict[tuple[int, object], PracticeRound]
     deferred_dialogs: DeferredDialogs
+    attention: AttentionTracker
     rewrapper: Rewrapper
     intervals: Intervals
     workspaces: WorkspaceManager

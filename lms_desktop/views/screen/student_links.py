@@ -12,6 +12,7 @@ from lms_desktop.views.widgets.common import plain_tooltip, set_visible
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.tables import CellLink
 
+STUDENT_ICON = "person"
 BUTTON_SIZE = 26
 
 Row = TypeVar("Row")
@@ -46,7 +47,7 @@ def student_link(context: PageContext, student_of: Callable[[Row], tuple[int, st
         if student := student_of(row):
             open_student(context, *student)
 
-    return CellLink("person", describe, follow)
+    return CellLink(STUDENT_ICON, describe, follow)
 
 
 class StudentButton(QPushButton):
@@ -59,7 +60,7 @@ class StudentButton(QPushButton):
         self.setObjectName(object_name)
         self.setProperty("kind", "icon")
         self.setAutoDefault(True)
-        self.setIcon(icon("person", "accent"))
+        self.setIcon(icon(STUDENT_ICON, "accent"))
         self.setFixedSize(BUTTON_SIZE, BUTTON_SIZE)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
         self.clicked.connect(lambda: open_student(context, self._student, self._name))

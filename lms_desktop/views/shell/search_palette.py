@@ -13,6 +13,7 @@ from lms_desktop.client import search as api
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import label, named, plain_tooltip
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -29,6 +30,7 @@ KIND_LABELS = {
     api.SearchKind.QUESTION: (N_("Question"), "question"),
     api.SearchKind.ANSWER: (N_("Class answer"), "question"),
     api.SearchKind.PERSON: (N_("Person"), "people"),
+    api.SearchKind.STUDENT: (N_("Student"), STUDENT_ICON),
 }
 _KEY_STEPS = {
     Qt.Key.Key_Down: 1,
@@ -157,8 +159,8 @@ def route_for_entry(entry: api.SearchEntry, role: Role) -> Route:
             return Route("staff_questions", 0, "", entry.number)
         case api.SearchKind.PERSON if not entry.course:
             return Route("people", 0, "", entry.number)
-        case api.SearchKind.PERSON if entry.is_staff:
-            return Route("course", entry.course, entry.course_title, entry.number)
+        case api.SearchKind.STUDENT:
+            return student_route(entry.number, entry.title)
         case api.SearchKind.ANNOUNCEMENT if not entry.course:
             return Route(ANNOUNCEMENT_ROUTES[role])
     return course

@@ -23,11 +23,12 @@ from lms_desktop.client.messages import threads as threads_api
 from lms_desktop.client.people.appearance import load_appearance
 from lms_desktop.client.recovery import lost_changes as lost_changes
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.client.submissions import submit, unsubmitted, working_copies
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.client.workspaces.manager import WorkspaceManager
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
+from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, OutboxItem, StatusChanged
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.intervals import Intervals
@@ -71,6 +72,7 @@ from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
+from lms_desktop.views.widgets.places import Places, collect_places, offer_places
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
@@ -123,6 +125,7 @@ class Shell(QWidget):
             tutor_chats={},
             practice_rounds={},
             deferred_dialogs=DeferredDialogs(self),
+            attention=AttentionTracker(session),
             rewrapper=Rewrapper(session),
             intervals=intervals,
             workspaces=WorkspaceManager(session, self.refresh_edited_files),
@@ -137,7 +140,7 @@ class Shell(QWidget):
         self._notifier = DesktopNotifier(self, preferences)
         self._notifier.opened.connect(self._on_notification_clicked)
         self._route = Route("")
-        self._history: list[tuple[Route, int]] = []  # each page with its selected tab
+        self._history: list[tuple[Route, int, Places]] = []  # each page with its selected tab
         self._unsubmitted: dict[int, str] = {}
         self._edited_count = 0  # files whose changes exist only on this computer
         self._connected = True
@@ -282,19 +285,21 @@ class Shell(QWidget):
             self.sidebar.set_current(route)  # the click has unchecked its button
             self.refresh()
             return
-        if self._route.name:
+        if self.page is not None:
             tabs = self._page_tabs()
-            visit = (self._route, tabs.currentIndex() if tabs is not None else 0)
+            visit = (self._route, tabs.currentIndex() if tabs is not None else 0, collect_places(self.page))
             self._history = [*self._history, visit][-MAX_HISTORY:]
-        if self.sidebar.has_route(route):
+        if self.sidebar.has_route(route) and route.item is None:
             self._history = []
         self._show_page(route)
 
     def go_back(self) -> None:
-        """Return to the previous page and its selected tab, if any."""
+        """Return to the previous page, its selected tab and the user's place in its lists."""
         if self._history and self._exam.route is None:
-            route, tab = self._history.pop()
+            route, tab, places = self._history.pop()
             self._show_page(route)
+            assert self.page is not None
+            offer_places(self.page, places)
             if (tabs := self._page_tabs()) is not None:
                 tabs.setCurrentIndex(tab)
 
@@ -419,6 +424,7 @@ class Shell(QWidget):
 
     def refresh(self) -> None:
         """Reload the sidebar, the header and the current page."""
+        self.context.attention.invalidate()
         self.refresh_navigation()
         if self.page is not None:
             self.page.refresh()
@@ -430,6 +436,7 @@ class Shell(QWidget):
         self.tasks.start(self._load_navigation(), key="navigation")
 
     def _on_cover_lifted(self) -> None:
+        self.context.attention.invalidate()
         if self.page is not None:
             self._show_page(self._route)  # a reload would show the outdated content meanwhile
             self.refresh_navigation()
@@ -575,11 +582,7 @@ class Shell(QWidget):
             case Changed() if self._cover.isHidden() or event.flags & Changes.SCHOOL:
                 self._on_changes(self._change_filter.select(event, self.page.course_id))
             case ItemChanged():
-                if self._exam.route is not None:
-                    self._exam.refresh()
-                self.refresh_status()
-                if self.page is not None:
-                    self.page.on_outbox_item(event.item)
+                self._on_outbox_item(event.item)
             case StatusChanged(status=status):
                 self._on_status(status)
             case ConnectionChanged(connected=connected):
@@ -589,7 +592,17 @@ class Shell(QWidget):
                 else:
                     self._show_status(0)
 
+    def _on_outbox_item(self, item: OutboxItem) -> None:
+        if not self._has_quorum:  # attendance that waits in the outbox counts already
+            self.context.attention.note_changes(ChangeSet.unscoped(Changes.ATTENDANCE))
+        if self._exam.route is not None:
+            self._exam.refresh()
+        self.refresh_status()
+        if self.page is not None:
+            self.page.on_outbox_item(item)
+
     def _on_changes(self, changes: ChangeSet) -> None:
+        self.context.attention.note_changes(changes)
         if inbox_changes := changes.select(inbox_api.INBOX_CHANGES):
             self._inbox_changes |= inbox_changes
             self._refresh_debouncer.schedule()
@@ -759,6 +772,7 @@ class Shell(QWidget):
             self.tasks.start(conversation.cancel())
         self.context.tutor_chats.clear()
         self.context.practice_rounds.clear()
+        self.context.attention.clear()
         await self.context.workspaces.suspend()
         if self.tasks.running:
             await asyncio.wait(self.tasks.running, timeout=timeout_s)

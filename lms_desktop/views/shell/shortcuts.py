@@ -14,6 +14,7 @@ GLOBAL_SHORTCUTS = (
     ("Ctrl+I", N_("Inbox")),
     ("Ctrl+1 ... 9", N_("Go to a sidebar item")),
     ("Alt+Left", N_("Back")),
+    (N_("Alt+Enter"), N_("Open the selected student's page (staff)")),
     ("F5", N_("Refresh")),
     ("F6", N_("Switch between sidebar and page")),
     ("F9", N_("Hide names and grades (staff)")),

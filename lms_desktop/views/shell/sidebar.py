@@ -64,6 +64,7 @@ PAGES = {
     "grading": ("grading.grading_page", "GradingPage"),
     "gradebook": ("courses.course_page", "CoursePage"),
     "course_grades": ("gradebook.course_grades", "CourseGradesPage"),
+    "attention": ("students.attention", "AttentionPage"),
     "student_page": ("students.student_page", "StudentPage"),
     "practice": ("quizzes.attempts.practice", "PracticePage"),
     "ask": ("tutor.tutor_chat", "TutorChatPage"),

@@ -1,53 +1,239 @@
-"""One student's totals and missing work in the courses that the user teaches."""
+"""One student's totals, missing work, attendance and messages in the courses that the user teaches."""
+
+from __future__ import annotations
 
 from functools import partial
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QLayout, QWidget
 
-from lms_desktop.client.gradebook.explanation import format_total
-from lms_desktop.client.students.standing import Standing, load_standings
+from lms_desktop.assessment.totals import to_percent
+from lms_desktop.client.attendance.register import AttendanceSummary, mark_label
+from lms_desktop.client.formatting import format_day, format_due, format_time_ago, now_ms
+from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.gradebook.terms import term_name
+from lms_desktop.client.messages.threads import ThreadSummary
+from lms_desktop.client.students.attention import ATTENTION_CHANGES
+from lms_desktop.client.students.concerns import MissingWork
+from lms_desktop.client.students.profile import CourseStanding, StudentProfile, load_student_profile
 from lms_desktop.i18n import _
+from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.text.tex_text import replace_tex
+from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
+from lms_desktop.views.messages.staff_messages import status_badge
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
+    Banner,
     Card,
     ElidedLabel,
+    EmptyState,
     ScrollPage,
+    button,
     clear_layout,
+    divider,
     hbox,
     label,
     list_row,
+    pill,
+    set_visible,
     vbox,
+    wrap_layout,
 )
+from lms_desktop.views.widgets.icons import IconTile
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.lists import LazyList, ListCard
+from lms_desktop.views.widgets.theme import course_role
+
+SIDE_WIDTH = 330
+ICON_SIZE = 30
 
 
 class StudentPage(Page):
     """The route's key is the student's person number."""
 
-    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
+    reload_on = ATTENTION_CHANGES | Changes.MESSAGES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._student = route.key
+        self._profile: StudentProfile | None = None
+        self._name = ElidedLabel("", "display")
+        self._subtitle = label("", "muted", wrap=True)
+        self._message = button(
+            _("&Message ..."),
+            "student.message",
+            kind="primary",
+            icon_name="send",
+            on_click=lambda: NewMessageDialog(self, context, student=self._student).open(),
+        )
         self._courses = vbox(gap=16)
-        self.set_content(ScrollPage(ElidedLabel(route.title, "display"), self._courses, None))
+        self._threads = vbox()
+        self._side = wrap_layout(vbox(self._threads, None))
+        self._side.setFixedWidth(SIDE_WIDTH)
+        header = hbox(vbox(self._name, self._subtitle, gap=2), self._message, stretch=0)
+        columns = hbox(wrap_layout(vbox(self._courses, None)), self._side, gap=16, stretch=0)
+        self.set_content(ScrollPage(header, columns, None))
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        super().on_changes(changes.select(self.reload_on, student=self._student))
 
     async def load(self) -> None:
-        standings = await load_standings(self.session, self._student)
+        profile = await load_student_profile(self.session, self._student)
+        self.refresh_after(due for standing in profile.standings for due in standing.due_dates)
+        if profile == self._profile:
+            return
+        self._profile = profile
+        self._name.set_full_text(profile.person.name)
+        self._subtitle.setText(self._describe_account(profile))
+        is_current = profile.person.active and any(standing.is_current for standing in profile.standings)
+        set_visible(self._message, is_current and can_message_students(self.session))
+        set_visible(self._side, bool(profile.standings or profile.unreadable))
+        shown = {rows.objectName(): rows.visible_count for rows in self.findChildren(LazyList)}
         clear_layout(self._courses)
-        for standing in standings:
-            self._courses.addWidget(self._build_course(standing))
-        if not standings:
-            self._courses.addWidget(label(_("This student is not in any of your courses."), "muted"))
+        for widget in self._build_courses(profile):
+            self._courses.addWidget(widget)
+        clear_layout(self._threads)
+        self._threads.addWidget(self._build_threads(profile))
+        for rows in self.findChildren(LazyList):
+            rows.grow_to(shown.get(rows.objectName(), 0))
 
-    def _build_course(self, standing: Standing) -> QWidget:
-        total = format_total(standing.book.scheme, standing.line.percent)
-        card = Card(hbox(label(standing.book.title, "section"), None, label(total, "title")))
-        for item in standing.missing:
-            assert item.assignment is not None
-            route = Route("grading", item.assignment.assignment, item.title, self._student)
-            name = f"student.missing.{route.key}"
-            card.body.addWidget(
-                list_row(name, item.title, _("Missing"), on_click=partial(self.context.navigate, route))
-            )
+    def _describe_account(self, profile: StudentProfile) -> str:
+        if not (profile.standings or profile.unreadable):
+            return ""
+        person = profile.person
+        notes = [person.username]
+        if profile.erased_at:
+            day = format_day(profile.erased_at, self.context.zone, now_ms())
+            notes.append(_("Data erased: {date}").format(date=day))
+        if not person.active:
+            notes.append(_("Deactivated"))
+        elif not person.key:
+            notes.append(_("Not signed in yet"))
+        return "  ·  ".join(notes)
+
+    def _build_courses(self, profile: StudentProfile) -> list[QWidget]:
+        text = _("{course} cannot be shown. {reason}")
+        widgets: list[QWidget] = [
+            Banner(text.format(course=entry.course.content.title, reason=entry.reason), "warning")
+            for entry in profile.unreadable
+        ]
+        widgets += map(self._build_course, profile.standings)
+        return widgets or [Card(EmptyState("people", _("This student is not in any of your courses.")))]
+
+    def _build_course(self, standing: CourseStanding) -> QWidget:
+        card = Card(self._build_course_heading(standing), gap=10)
+        if standing.concerns:
+            text = _("Needs attention: {reasons}").format(reasons=standing.concerns.describe())
+            card.body.addWidget(Banner(text, "warning"))
+        card.body.addLayout(FlowLayout(*_build_figures(standing), gap=28, align_left=True))
+        if counts := _count_marks(standing.attendance or AttendanceSummary()):
+            card.body.addWidget(label(counts, "small", wrap=True))
+        for problem in _list_problems(standing):
+            card.body.addWidget(Banner(problem, "danger"))
+        if standing.missing:
+            card.body.addWidget(divider())
+            rows = LazyList(f"student.missing_in.{standing.book.course.course}", _("Missing"), dividers=True)
+            card.body.addLayout(rows)
+            rows.set_items(standing.missing, self._build_missing_row)
         return card
+
+    def _build_course_heading(self, standing: CourseStanding) -> QLayout:
+        course = standing.book.course
+        title = standing.book.title
+        heading = hbox(
+            IconTile("book", course_role(course.course, course.content.colour), ICON_SIZE),
+            ElidedLabel(title, "section"),
+            stretch=1,
+        )
+        if not standing.is_current:
+            heading.addWidget(pill(_("No longer enrolled") if standing.line.former else _("Archived")))
+        links = [
+            ("grades", _("Grades"), Route("course_grades", course.course, standing.line.name, self._student))
+        ]
+        if not standing.line.former:
+            links.append(("people", _("People"), Route("course", course.course, title, self._student)))
+        for name, text, route in links:
+            heading.addWidget(
+                button(
+                    text,
+                    f"student.{name}.{course.course}",
+                    kind="link",
+                    accessible_name=f"{text}, {title}",
+                    on_click=partial(self.context.navigate, route),
+                )
+            )
+        return heading
+
+    def _build_missing_row(self, work: MissingWork) -> QWidget:
+        title = work.assignment.content.title
+        route = Route("grading", work.assignment.assignment, title, self._student)
+        return list_row(
+            f"student.missing.{route.key}",
+            title,
+            format_due(work.due, self.context.zone, now_ms()),
+            trailing=(pill(_("Missing"), "danger"),),
+            on_click=partial(self.context.navigate, route),
+        )
+
+    def _build_threads(self, profile: StudentProfile) -> QWidget:
+        card = ListCard("student.threads", _("Messages"), profile.threads, self._build_thread_row)
+        if not profile.threads:
+            card.body.addLayout(hbox(label(_("No messages yet."), "muted"), margins=(12, 0, 12, 10)))
+        return card
+
+    def _build_thread_row(self, thread: ThreadSummary) -> QWidget:
+        age = format_time_ago(thread.last_timestamp, self.context.zone, now_ms())
+        route = Route("staff_questions", 0, _("Messages"), thread.question)
+        return list_row(
+            f"student.thread.{thread.question}",
+            " ".join(replace_tex(thread.text).split()) or thread.error,
+            f"{thread.course_title}  ·  {age}",
+            trailing=(pill(*status_badge(thread)),),
+            wrap=True,
+            on_click=partial(self.context.navigate, route),
+        )
+
+
+def _build_figures(standing: CourseStanding) -> list[QWidget]:
+    book = standing.book
+    year = format_total(book.scheme, standing.line.percent)
+    figures = [_build_figure(_("Year total") if book.terms else _("Course total"), year)]
+    today = to_local(now_ms(), book.zone).date()
+    begun = [pair for pair in zip(book.terms, standing.line.terms, strict=True) if pair[0].first_day <= today]
+    if begun:  # During the holidays, the term that has just ended is of interest.
+        term, total = begun[-1]
+        figures.append(_build_figure(term_name(book.terms, term), format_total(book.scheme, total.percent)))
+    if standing.is_current:
+        figures.append(_build_figure(_("Missing"), str(len(standing.missing))))
+    attendance = standing.attendance
+    if attendance is not None and (attendance.marked or attendance.unresolved):
+        rate = format_percent(None if attendance.rate is None else to_percent(attendance.rate, 1))
+        figures.append(_build_figure(_("Attendance"), rate))
+    return figures
+
+
+def _build_figure(caption: str, value: str) -> QWidget:
+    return wrap_layout(vbox(label(caption, "muted"), label(value, "title"), gap=0))
+
+
+def _count_marks(attendance: AttendanceSummary) -> str:
+    counts = {
+        Mark.PRESENT: attendance.present,
+        Mark.LATE: attendance.late,
+        Mark.ABSENT: attendance.absent,
+        Mark.EXCUSED: attendance.excused,
+        None: attendance.unresolved,
+    }
+    text = _("{mark}: {count}")
+    return "  ·  ".join(
+        text.format(mark=mark_label(mark), count=count) for mark, count in counts.items() if count
+    )
+
+
+def _list_problems(standing: CourseStanding) -> list[str]:
+    problems = [standing.attendance_error] if standing.attendance_error else []
+    if standing.line.unreadable:
+        problems.append(_("Some grades cannot be opened. Ask an instructor to restore access."))
+    return problems

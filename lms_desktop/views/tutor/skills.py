@@ -19,6 +19,7 @@ from lms_desktop.client.tutor.reviews import (
 from lms_desktop.i18n import _, format_short_date, ngettext
 from lms_desktop.school.courses.courses import MemberRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import (
     Banner,
     EmptyState,
@@ -119,7 +120,7 @@ class ClassSkillsTab(QWidget):
         self._course = course
         self.skills = _create_skills_table()
         self.skills.row_selected.connect(self._show_students)
-        self.students = _create_students_table()
+        self.students = _create_students_table(page.context)
         self._heading = label("", "strong", wrap=True)
         self._unreadable = Banner("", "warning")
         note = _(
@@ -183,9 +184,15 @@ def _create_skills_table() -> Table[ClassSkill]:
     return Table("skills.skills", _("Skills"), columns, identity=lambda row: row.skill)
 
 
-def _create_students_table() -> Table[StudentSkill]:
+def _create_students_table(context: PageContext) -> Table[StudentSkill]:
     columns: list[Column[StudentSkill]] = [
-        Column(_("Student"), lambda row: row[0].name, strong=True, presorted=True),
+        Column(
+            _("Student"),
+            lambda row: row[0].name,
+            strong=True,
+            presorted=True,
+            link=student_link(context, lambda row: (row[0].person, row[0].name)),
+        ),
         Column(
             _("Status"),
             lambda row: _("On track") if row[1].is_recalled else _("Struggling"),

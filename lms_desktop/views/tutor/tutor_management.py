@@ -35,6 +35,7 @@ from lms_desktop.school.tutor.tutor import TutorHelpLevel, TutorMode, TutorSetti
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.chat_state import READY_STATUS_POLL_MS, STATUS_POLL_MS, tutor_status_label
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.tutor.insights import InsightsTab
 from lms_desktop.views.tutor.skills import ClassSkillsTab
@@ -245,7 +246,15 @@ class _ConversationsTab(QWidget):
             "tutor.conversations",
             _("Conversations"),
             [
-                Column(_("Student"), lambda conversation: conversation.first_exchange.name, 116, strong=True),
+                Column(
+                    _("Student"),
+                    lambda conversation: conversation.first_exchange.name,
+                    116,
+                    strong=True,
+                    link=student_link(
+                        context, lambda row: (row.first_exchange.author, row.first_exchange.name)
+                    ),
+                ),
                 Column(
                     _("First question"),
                     lambda conversation: " ".join(conversation.first_question.split()),

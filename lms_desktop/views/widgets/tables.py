@@ -21,6 +21,7 @@ from PySide6.QtCore import (
     QRectF,
     QSize,
     Qt,
+    QTimer,
     Signal,
 )
 from PySide6.QtGui import (
@@ -49,6 +50,7 @@ from PySide6.QtWidgets import (
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
 from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.places import PlaceKeeper, TablePlace, take_place
 from lms_desktop.views.widgets.theme import theme
 
 ROW_HEIGHT = 40
@@ -265,6 +267,12 @@ def _control_data(column: Column[Row], row: Row, role: int) -> Any:
     return None
 
 
+def is_link_key(event: QKeyEvent) -> bool:
+    """Return whether it is Alt+Enter, which follows the `CellLink` of the selected row."""
+    has_alt = bool(event.modifiers() & Qt.KeyboardModifier.AltModifier)
+    return has_alt and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter)
+
+
 def _link_data(link: CellLink[Row], row: Row, role: int) -> Any:
     if role == Qt.ItemDataRole.DecorationRole:
         return icon(link.icon_name, "accent")
@@ -348,7 +356,7 @@ class PillDelegate(QStyledItemDelegate):
         return QSize(super().sizeHint(option, index).width() + 24, ROW_HEIGHT)
 
 
-class Table(QTableView, Generic[Row]):
+class Table(QTableView, PlaceKeeper, Generic[Row]):
     """A read-only table with row selection.
 
     Emits `row_activated(row)` on Enter or double-click, and `row_selected(row or None)` when the selection
@@ -416,6 +424,17 @@ class Table(QTableView, Generic[Row]):
             self._restore_selection(selected_ids)
         self._resize_columns()
         self.updateGeometry()
+        if rows and (place := take_place(self)):
+            QTimer.singleShot(0, self, lambda: self._return_to(place))  # after the page's own selection
+
+    def place(self) -> TablePlace:
+        return TablePlace.of(self, {self._identity(row) for row in self.selected_rows()})
+
+    def _return_to(self, place: TablePlace) -> None:
+        place.restore_order(self)
+        if any(self._identity(row) in place.selection for row in self.rows.rows):
+            self._restore_selection(place.selection)
+        place.restore_view(self)
 
     def update_rows(self, rows: Sequence[Row]) -> None:
         """Replace and repaint only these rows, matched by identity. Unknown rows are ignored."""
@@ -545,7 +564,7 @@ class Table(QTableView, Generic[Row]):
             self._toggle(row, checkable[0])
         elif row is None or event.key() not in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             super().keyPressEvent(event)
-        elif event.modifiers() & Qt.KeyboardModifier.AltModifier and (link := self._link):
+        elif is_link_key(event) and (link := self._link):
             link.follow(row)
         else:
             self.row_activated.emit(row)

@@ -14,6 +14,7 @@ from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.quizzes.monitor.students import format_duration
 from lms_desktop.views.quizzes.monitor.tabs import POLL_MS
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import button, hbox, label, reserve_space, vbox, wrap_layout
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
@@ -71,7 +72,13 @@ class LiveClassPage(Page):
             "live.students",
             _("Students"),
             [
-                Column(_("Student"), lambda row: row.name, 190, strong=True),
+                Column(
+                    _("Student"),
+                    lambda row: row.name,
+                    190,
+                    strong=True,
+                    link=student_link(context, self._student_of),
+                ),
                 Column(
                     _("Help queue"),
                     lambda row: row.hand,
@@ -200,6 +207,9 @@ class LiveClassPage(Page):
             notes.append(ngettext("{n} file not synced", "{n} files not synced", count).format(n=count))
         name, tests = (_("Hidden"), None) if self._is_projecting else (row.name, presence.tests)
         return LiveRow(row, activity, name, tests, "  ·  ".join(notes))
+
+    def _student_of(self, row: LiveRow) -> tuple[int, str] | None:
+        return None if self._is_projecting else (row.grading.student, row.name)
 
     def _hands(self) -> list[LiveRow]:
         """Return the selected students who are waiting, or else the first in the queue."""

@@ -1,24 +1,170 @@
-"""The page per student, in real windows."""
+"""The page per student, the links to it and "Needs attention", in real windows."""
+
+from datetime import timedelta
+from typing import Any
 
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtTest import QTest
 
-from lms_desktop.client.gradebook.explanation import format_percent
-from tests.views.course_page import open_tab
+from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.courses import course as courses
+from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.gradebook.explanation import format_total
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.students.student_page import StudentPage
+from tests.views.actor import Actor
+from tests.views.school import open_session
 
 
-def test_icon_of_a_name_opens_the_page_with_the_gradebooks_total(open_app) -> None:
-    omar = open_app("A").sign_in("omar")
-    omar.window.shell.sidebar.activate_item(4)
-    omar.settle()
-    open_tab(omar, "gradebook")
-    line = next(line for line in omar.page.table.rows.rows if line.percent is not None)
-    open_tab(omar, "people")
-    table = omar.page.table
-    table.select(line.student)
+def go(actor: Actor, route: Route) -> None:
+    actor.window.shell.navigate(route)
+    actor.settle()
+
+
+def first_book(actor: Actor) -> Any:
+    session = actor.window.session
+    row = next(row for row in actor.run(courses.list_courses(session)) if "Algorithms" in row.content.title)
+    return actor.run(load_gradebook(session, course=row.course))
+
+
+def add_overdue_work(actor: Actor, course: int) -> int:
+    session = actor.window.session
+    content = Assignment("Lab report", "", None, now_ms() - DAY, session.zone, 1000)
+    sent = actor.run(courses.add_assignment(session, course=course, content=content))
+    actor.settle()
+    return sent.record_id
+
+
+def press_alt_enter(actor: Actor, table: Any) -> None:
+    table.setFocus()
+    actor.press_keys("Alt+Return")
+    actor.settle()
+
+
+def click_name(table: Any, offset: int) -> None:
+    """Click the selected row's name at `offset` pixels from its left edge."""
     cell = table.visualRect(table.currentIndex().siblingAtColumn(0))
-    QTest.mouseClick(
-        table.viewport(), Qt.MouseButton.LeftButton, pos=QPoint(cell.left() + 18, cell.center().y())
+    position = QPoint(cell.left() + offset, cell.center().y())
+    QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=position)
+
+
+def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    book = first_book(omar)
+    work = add_overdue_work(omar, book.course.course)
+    today = omar.run(school_today(omar.window.session))
+    term = new_term("This year", "First term", today - timedelta(90), today + timedelta(90))
+    omar.run(save_terms(omar.run(open_session(omar.school, "ines")), [term]))
+    omar.wait_for_text(f"{book.title}: 1 overdue")
+    omar.press("dashboard.attention.all")
+    line = next(line for line in book.lines if line.username == "mia")
+    omar.page.table.select((line.student, book.course.course))
+    QTest.keyClick(omar.page.table, Qt.Key.Key_Return)
+    omar.wait_for_text(format_total(book.scheme, line.percent))
+    assert "First term" in omar.visible_text()
+
+    omar.press("student.message")
+    omar.find("new_message.text").setPlainText("Where is your lab report?")
+    omar.press("new_message.ok")
+    omar.wait_until_closed("new_message")
+    omar.settle()
+    thread = omar.page._profile.threads[0]
+    omar.press(f"student.thread.{thread.question}")
+    assert omar.page.list.selected_row().text == "Where is your lab report?"
+    omar.press("header.back")
+
+    omar.press(f"student.missing.{work}")
+    row = omar.find("grading.students").selected_row()
+    assert (row.assignment, row.student) == (work, line.student)
+    omar.run(grades.save_grade_draft(omar.window.session, assignment=work, row=row, points=500, feedback=""))
+    omar.press("header.back")
+    assert "Lab report" not in omar.visible_text()
+    omar.press("header.back")
+    listed = {(row.student, row.reasons.course) for row in omar.page.table.rows.rows}
+    assert listed
+    assert (line.student, book.course.course) not in listed
+
+    omar.lock()
+    assert omar.window.shell.context.attention.report is None
+
+
+def test_every_list_opens_the_page_and_back_returns_to_the_same_row(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    book = first_book(omar)
+    course = book.course.course
+    work = next(
+        item.assignment.assignment for item in book.items if item.assignment and not item.assignment.quiz
     )
-    omar.find("page.student_page")
-    omar.wait_for_text(format_percent(line.percent))
+    details = omar.run(courses.load_course_details(omar.window.session, course=course))
+    lists = {
+        Route("course", course, "", "people"): lambda: omar.page.table,
+        Route("coursework", work): lambda: omar.page.submission_list.table,
+        Route("grading", work): lambda: omar.page.list,
+        Route("live", work): lambda: omar.page.table,
+        Route("read_status", details.materials[0].material): lambda: omar.page.table,
+        Route("staff_questions"): lambda: omar.page.list,
+    }
+    for route, find_table in lists.items():
+        go(omar, route)
+        table = find_table()
+        table.selectRow(table.rows.rowCount() - 1)
+        name = table.selected_row().name
+        click_name(table, 70)
+        omar.settle()
+        assert not isinstance(omar.page, StudentPage), route
+        for follow in (lambda table: click_name(table, 18), lambda table: press_alt_enter(omar, table)):
+            follow(find_table())
+            omar.settle()
+            assert isinstance(omar.page, StudentPage), route
+            assert name in omar.visible_text(omar.page)
+            omar.press("header.back")
+            assert find_table().selected_row().name == name, route
+
+
+def test_gradebook_and_search_open_the_page(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    go(omar, Route("gradebook", first_book(omar).course.course))
+    omar.find("gradebook.drafts").setChecked(True)
+    omar.settle()
+    grid = omar.page.table
+    grid.setCurrentIndex(grid.rows.index(2, 1))
+    line = grid.rows.row_at(2)
+    press_alt_enter(omar, grid)
+    assert line.name in omar.visible_text(omar.find("page.student_page"))
+    omar.press("header.back")
+    index = omar.page.table.currentIndex()
+    assert (index.row(), index.column(), omar.find("gradebook.drafts").isChecked()) == (2, 1, True)
+
+    omar.window.shell.show_palette()
+    omar.settle()
+    omar.type("palette.query", line.name)
+    palette = omar.dialog("palette")
+    items = [palette.list.item(row).data(Qt.ItemDataRole.UserRole) for row in range(palette.list.count())]
+    assert [item.route.name for item in items if item.title == line.name] == ["student_page"]
+    omar.press("palette.ok")
+    assert line.name in omar.visible_text(omar.find("page.student_page"))
+
+
+def test_hidden_names_have_no_link(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    work = next(item.assignment.assignment for item in first_book(omar).items if item.assignment)
+    go(omar, Route("grading", work))
+    link = omar.find("grading.student_page")
+    omar.choose_menu_item("grading.more", "grading.more.hide_names")
+    omar.settle()
+    assert not link.isVisible()
+    click_name(omar.page.list, 18)
+    press_alt_enter(omar, omar.page.list)
+    assert not isinstance(omar.page, StudentPage)
+
+    go(omar, Route("live", work))
+    omar.window.shell.toggle_projector()
+    page = omar.page
+    page.table.selectRow(0)
+    press_alt_enter(omar, page.table)
+    assert omar.page is page

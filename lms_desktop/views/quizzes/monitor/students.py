@@ -27,6 +27,7 @@ from lms_desktop.views.quizzes.monitor.dialogs import (
     send,
 )
 from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
@@ -129,7 +130,14 @@ class StudentMonitor(QWidget):
             "monitor.students",
             _("Students"),
             [
-                Column(_("Student"), lambda row: row.grading.name, 190, strong=True, presorted=True),
+                Column(
+                    _("Student"),
+                    lambda row: row.grading.name,
+                    190,
+                    strong=True,
+                    presorted=True,
+                    link=student_link(page.context, lambda row: (row.grading.student, row.grading.name)),
+                ),
                 Column(_("Status"), lambda row: row.status[0], 130, tone=lambda row: row.status[1]),
                 Column(_("Computer"), lambda row: row.computer, 95),
                 Column(

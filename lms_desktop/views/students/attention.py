@@ -1,0 +1,177 @@
+"""The "Needs attention" card of the dashboard, and the page that lists all of its students."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import NamedTuple
+
+from PySide6.QtCore import QObject
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.students.attention import (
+    ATTENTION_CHANGES,
+    AttentionReport,
+    CourseConcerns,
+    FlaggedStudent,
+)
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import RELOAD_DELAY_MS, Page, PageContext, Route
+from lms_desktop.views.screen.student_links import STUDENT_ICON, open_student, student_link
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    EmptyState,
+    button,
+    hbox,
+    label,
+    list_row,
+    set_visible,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.lists import ListCard
+from lms_desktop.views.widgets.tables import CellLink, Column, Table
+from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer
+
+MAX_ON_DASHBOARD = 3
+
+
+def _describe_unreadable(report: AttentionReport) -> str:
+    text = _("{course} could not be fully checked. {reason}")
+    return "\n".join(
+        text.format(course=entry.course.content.title, reason=entry.reason) for entry in report.unreadable
+    )
+
+
+class AttentionSection(QObject):
+    """Keeps the dashboard's card current in a task of its own, so that the rest never waits for it."""
+
+    def __init__(self, page: Page) -> None:
+        super().__init__(page)
+        self._page = page
+        self._tracker = page.context.attention
+        self._reload_timer = ReloadTimer(page, page.tasks, "attention", self._start, RELOAD_DELAY_MS)
+        self._expiry_timer = DeadlineTimer(page, self.schedule)
+        self.report = self._tracker.report
+
+    def schedule(self) -> None:
+        """Update the report soon. If it has changed, the page is refreshed."""
+        self._reload_timer.schedule()
+
+    def stop(self) -> None:
+        """Start no more updates."""
+        self._reload_timer.stop()
+        self._expiry_timer.stop()
+
+    def _start(self) -> None:
+        self._page.tasks.start(self._update(), key="attention")
+
+    async def _update(self) -> None:
+        report = await self._tracker.update()
+        if (expires_at := self._tracker.expires_at) is not None:
+            self._expiry_timer.set_deadline(expires_at)
+        if report != self.report:
+            self.report = report
+            self._page.refresh()
+
+    def build_cards(self) -> list[QWidget]:
+        """Return the card, or none before the first report or for someone who teaches nobody."""
+        report = self.report
+        if report is None or not (report.has_students or report.unreadable):
+            return []
+        heading = _("Needs attention")
+        count = len(report.students)
+        top = report.students[:MAX_ON_DASHBOARD]
+        card = ListCard("dashboard.attention", heading, top, self._build_row, count=count or None)
+        footer = vbox(margins=(8, 2, 8, 6))
+        card.body.addLayout(footer)
+        if report.unreadable:
+            footer.addWidget(Banner(_describe_unreadable(report), "warning"))
+        elif not count:
+            footer.addWidget(label(_("No student needs attention."), "muted", wrap=True))
+        if count:
+            show_all = button(
+                _("Show all"),
+                "dashboard.attention.all",
+                kind="link",
+                accessible_name=_("Show all students who need attention"),
+                on_click=partial(self._page.context.navigate, Route("attention", 0, heading)),
+            )
+            footer.addLayout(hbox(show_all, None))
+        return [card]
+
+    def _build_row(self, entry: FlaggedStudent) -> QWidget:
+        reasons = [course.describe() for course in entry.courses]
+        return list_row(
+            f"dashboard.attention.{entry.student}",
+            entry.name,
+            "\n".join(reasons),
+            leading=IconLabel(STUDENT_ICON, "accent", 20),
+            accessible_name=". ".join((entry.name, *reasons)),
+            wrap=True,
+            on_click=partial(open_student, self._page.context, entry.student, entry.name),
+        )
+
+
+class _AttentionRow(NamedTuple):
+    student: int
+    name: str
+    reasons: CourseConcerns
+
+
+class AttentionPage(Page):
+    """Lists every student who needs attention, with a row for each of their courses."""
+
+    reload_on = ATTENTION_CHANGES
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        link: CellLink[_AttentionRow] = student_link(context, lambda row: (row.student, row.name))
+        self.table: Table[_AttentionRow] = Table(
+            "attention.students",
+            _("Needs attention"),
+            [
+                Column(_("Student"), lambda row: row.name, 190, strong=True, link=link),
+                Column(_("Course"), lambda row: row.reasons.title, 190),
+                Column(
+                    _("Reasons"),
+                    lambda row: row.reasons.concerns.describe(),
+                    key=lambda row: -row.reasons.concerns.weight,
+                ),
+            ],
+            identity=lambda row: (row.student, row.reasons.course),
+        )
+        self.table.row_activated.connect(link.follow)
+        self._empty = Card(EmptyState("check-circle", _("No student needs attention.")))
+        self._unreadable = Banner("", "warning")
+        rules = _(
+            "From the past four weeks: overdue work, two or more unexcused absences in the last ten lessons, "
+            "and totals that fell by ten percentage points or more."
+        )
+        heading = vbox(label(_("Needs attention"), "display"), label(rules, "muted", wrap=True), gap=2)
+        content = vbox(self.table, self._empty)
+        self.set_content(
+            wrap_layout(vbox(heading, content, self._unreadable, gap=12, margins=(24, 20, 24, 20), stretch=1))
+        )
+        self._expiry_timer = DeadlineTimer(self, self.refresh_if_idle)
+
+    async def load(self) -> None:
+        tracker = self.context.attention
+        report = await tracker.update()
+        self.table.set_rows(
+            [
+                _AttentionRow(entry.student, entry.name, course)
+                for entry in report.students
+                for course in entry.courses
+            ]
+        )
+        is_clear = not (report.students or report.unreadable)
+        set_visible(self.table, not is_clear)
+        set_visible(self._empty, is_clear)
+        self._unreadable.set_message(_describe_unreadable(report), "warning")
+        if tracker.expires_at is not None:
+            self._expiry_timer.set_deadline(tracker.expires_at)
+
+    def on_leave(self) -> None:
+        self._expiry_timer.stop()
