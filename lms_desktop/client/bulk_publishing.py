@@ -145,6 +145,7 @@ async def post_items(
     """
     now = await session.now_ms()
     notes = []
+    plan_ids = {item.plan_id for item in items}
 
     async def post(item: PlanItem) -> None:
         if item.row.is_section:
@@ -167,7 +168,9 @@ async def post_items(
             require_due_after(due, publish_at or now)
         as_draft = bool(publish_at) and item.kind is ItemKind.QUIZ and not supports_quiz_drafts(session)
         target = PostTarget(course, publish_at=publish_at, as_draft=as_draft, days=days)
-        note = await post_to_course(session, course=plan.course.course, item=item.plan_id, target=target)
+        note = await post_to_course(
+            session, course=plan.course.course, item=item.plan_id, target=target, together_with=plan_ids
+        )
         if as_draft:
             reason = _("Quizzes can be scheduled once all computers are updated. Publish it there yourself.")
             notes.append((item.title, reason))

@@ -1,6 +1,7 @@
 """Imports every domain module so that all commands, tables and queries are registered."""
 
 from lms_desktop.school import (
+    copy_links,  # noqa: F401
     encrypted_items,  # noqa: F401
     records,  # noqa: F401
     revisions,  # noqa: F401

@@ -97,6 +97,7 @@ class Events:
     room: Classroom
     folder: Path
     cleanup: ExitStack
+    restored: DemoNode | None = None
 
     async def change_of_computer(self) -> Session:
         return await sign_in(self.room.school, "mia", await self.join(self.room.admin, "B"))
@@ -113,6 +114,7 @@ class Events:
         school.nodes[0].kill()
         key = read_recovery_key(school.folder / "recovery-kit.pdf")
         await restore_latest(node, self.folder, key, self.room.passphrase("ines"))
+        self.restored = node
         return await sign_in(school, "mia", node)
 
     async def replacement_of_storage(self) -> Session:

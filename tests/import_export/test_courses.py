@@ -5,10 +5,12 @@ import tempfile
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, RandomDraw
+from lms_desktop.import_export.courses.cartridge_writer import CartridgeWriter
 from lms_desktop.import_export.courses.model import CourseFileError, CourseItem, CourseModel, Kind
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.reader import read_course
@@ -469,6 +471,33 @@ def test_moodle_opening_and_closing_dates_are_kept(read: Read) -> None:
     assert quiz
     assert (essay.opens, essay.closes) == (opens * 1000, (DUE_S + DAY_S) * 1000)
     assert (quiz.opens, quiz.closes) == (opens * 1000, DUE_S * 1000)
+
+
+@pytest.mark.parametrize(
+    ("settings", "expects_work"),
+    [({"nosubmissions": 1}, False), ({"assignmenttype": "offline"}, False), ({"nosubmissions": 0}, True)],
+)
+def test_moodle_declares_nothing_to_submit(
+    read: Read, backup: MoodleBackup, settings: dict[str, Any], expects_work: bool
+) -> None:
+    backup.add("assign", "Reading", **settings)
+    item = find(read(backup.finish()), "Reading")
+    assert item.assignment
+    assert item.assignment.expects_work == expects_work
+    assert bool(item.notes) == expects_work
+
+
+@pytest.mark.parametrize("types", ["none", "on_paper", "not_graded", "on_paper,online_upload"])
+def test_canvas_declares_nothing_to_submit_and_an_export_keeps_that(read: Read, types: str) -> None:
+    files = canvas_course()
+    name = "essay/assignment_settings.xml"
+    files[name] = str(files[name]).replace("online_text_entry", types)
+    imported = read(files)
+    exported = read(dict(CartridgeWriter(imported).documents()), "export.imscc")
+    for model in (imported, exported):
+        essay = find(model, "Essay").assignment
+        assert essay
+        assert (essay.expects_work, essay.points) == ("online" in types, 750)
 
 
 def test_a_closing_date_before_the_due_date_is_reported(read: Read, backup: MoodleBackup) -> None:

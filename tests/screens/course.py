@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import dataclasses
 import time
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QDialog
+from PySide6.QtWidgets import QDialog, QWidget
 
 from lms_desktop.client.courses import announcements, drafts, extensions, versions
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.coursework.corrections.comparison import Correction, Difference, LinkedCopy
+from lms_desktop.client.coursework.corrections.parts import ItemPart, load_copy_state
+from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, list_assignments
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.cohorts.cohorts import CourseCohortsDialog
+from lms_desktop.views.corrections import CorrectionDialog
 from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.courses.dialogs import (
     CopyCourseDialog,
@@ -27,7 +32,7 @@ from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.submission_list import ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.coursework.tabs import CourseworkTabs, Tab
-from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
@@ -134,6 +139,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
         ),
         "exemption-dialog": ExemptionDialog(window, context, card.assignment, lambda: None, exempt=True),
         "post-dialog": PostDialog(window, context, PostedItem(course, card.assignment, card.content.title)),
+        "correction-dialog": await _correction_dialog(window, context, course, card.assignment),
         "schedule-dialog": ScheduleDialog(form.publisher, None),
         "draft-dialog": form,
         "staff-dialog": StaffDialog(window, context, course, lambda: None),
@@ -163,3 +169,14 @@ async def school_announcements(camera: Camera, window: AppWindow, course: int) -
     await camera.capture_dialog(
         "staff-kit-dialog", window, StaffDialog(window, shell.context, course, lambda: None)
     )
+
+
+async def _correction_dialog(window: QWidget, context: PageContext, course: int, assignment: int) -> QDialog:
+    """Show an assignment as if it were a copy, so that the tour adds nothing to the school."""
+    work = await find_coursework(context.session, course, assignment)
+    assert work is not None
+    before = await load_copy_state(context.session, course, work.plan_id)
+    after = dataclasses.replace(before, values={**before.values, "title": "Lab 1", "text": "Use a ruler."})
+    differences = {ItemPart.TITLE: Difference.OUTDATED, ItemPart.TEXT: Difference.CONFLICTING}
+    copy = LinkedCopy(await courses_api.get_course(context.session, course), before, differences)
+    return CorrectionDialog(window, context, Correction(before, after, tuple(differences)), [copy])

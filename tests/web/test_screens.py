@@ -93,6 +93,28 @@ async def go_offline(phone: Phone, app: App) -> None:
     await eventually(lambda: app.status.state == "offline")
 
 
+def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        now = await staff.now_ms()
+        for title, due in (("Chapter 2", now - HOUR_MS), ("Chapter 3", now + DAY_MS)):
+            content = Assignment(title, "", None, due, staff.zone, 1000, submission_type=SubmissionType.NONE)
+            await course.add_assignment(staff, course=classroom.course, content=content)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            to_do = await tab.open("")
+            assert ("Chapter 2" in to_do, "Chapter 3" in to_do) == (False, True)
+            for route in ("grades", f"course/{classroom.course}"):
+                text = await tab.open(route)
+                assert "Nothing to submit" in text
+                assert "Missing" not in text
+                assert "overdue" not in text
+            assert "There is nothing to submit" in await tab.follow("Chapter 2")
+            assert not [each for each in tab.root.walk() if each.attrs.get("id") == "form"]
+
+    with_phone(classroom, scenario)
+
+
 def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario(phone: Phone) -> None:
         staff, student = classroom.instructor, phone.student.person.number

@@ -28,6 +28,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
 from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
+from lms_desktop.client.queued_edits import find_queued_edit, list_queued_edits, remember_edit
 from lms_desktop.client.session import CommandRef, Session, WriteResult, encode_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
@@ -186,9 +187,8 @@ async def publish(
         )
     if files:
         content = _with_files(content, await upload_unencrypted(session, files, on_progress))
-    elif draft is not None and draft.files is not None and (draft.is_quiz or _has_files(content)):
-        key = draft.payload.file_key(course)
-        await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
+    elif draft is not None and (draft.is_quiz or _has_files(content)):
+        await decrypt_files(session, draft)
     origin = None if draft is None else draft_reference(draft.number, draft.payload, session.rules_version)
     label = _("New: “{title}”").format(title=content.title)
     command = _PUBLISH_COMMANDS[type(content)](course, content, origin)
@@ -196,7 +196,31 @@ async def publish(
         command = replace(command, plan_id=await reserve(session, course, place))
     if draft is not None and draft.is_quiz:
         command = replace(command, quiz=draft.payload.quiz)
-    return await session.send(command, label=label)
+    sent = await session.send(command, label=label)
+    if draft is not None:
+        await _remember_waiting_edit(session, draft.number, sent, content)
+    return sent
+
+
+async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
+    """Store a draft's files, if it has any, as the plaintext blob that its content names."""
+    if draft.files is not None:
+        key = draft.payload.file_key(draft.row.course)
+        await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
+
+
+async def _remember_waiting_edit(session: Session, draft: int, sent: WriteResult, content: Content) -> None:
+    if sent.is_pending:
+        prefix = f"draft/{type(content).__name__}/"
+        await list_queued_edits(session, prefix, type(content))  # forgets those that have synced
+        await remember_edit(session, f"{prefix}{draft}", sent, content)
+
+
+async def find_waiting_edit(session: Session, draft: Draft[C]) -> C | None:
+    """Return the content with which the user has replaced or published a draft, if that has yet to sync."""
+    kind = type(draft.content)
+    queued = await find_queued_edit(session, f"draft/{kind.__name__}/{draft.number}", kind)
+    return None if queued is None else queued[1]
 
 
 async def save_draft(  # noqa: PLR0913
@@ -245,6 +269,22 @@ async def save_draft(  # noqa: PLR0913
         None if draft is None else draft.number,
         place=None if draft else place,
     )
+
+
+async def revise_draft(
+    session: Session, draft: Draft[Content], content: Content, source: Draft[Content] | None
+) -> WriteResult:
+    """Replace a draft's content and keep its schedule. Raises like `copy_as_draft`.
+
+    Args:
+        source: If `content` has other files, the draft that holds them. None if they are published.
+    """
+    course = draft.row.course
+    encrypted = draft.payload, draft.files
+    if getattr(content, "files", None) != getattr(draft.content, "files", None):
+        payload, files = await _reencrypt_files(session, course, content, source)
+        encrypted = replace(payload, nonce=draft.payload.nonce), files
+    return await _send_draft(session, course, content, encrypted, draft.row.scheduled_at, draft.number)
 
 
 async def unpublish(
@@ -396,7 +436,10 @@ async def _send_draft(
     if replaces is not None:
         await _require_no_activity(session, envelope)
     item = await session.enqueue(envelope, None if files is None else files.manifest, label)
-    return WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
+    sent = WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
+    if replaces is not None:
+        await _remember_waiting_edit(session, replaces, sent, content)
+    return sent
 
 
 async def _require_no_activity(session: Session, envelope: Envelope) -> None:

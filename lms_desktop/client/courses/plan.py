@@ -15,6 +15,7 @@ from lms_desktop.client.courses.solutions import get_assignment_titles, get_last
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.school.copy_links import CopyLinks
 from lms_desktop.school.courses.assignments import list_assignments
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.drafts import list_drafts
@@ -28,6 +29,7 @@ from lms_desktop.school.courses.plan_items import (
 )
 from lms_desktop.school.deadlines import NO_DUE_DATE, Availability, effective_deadline
 from lms_desktop.school.quizzes.bank import QuizDraft
+from lms_desktop.school.records import list_records
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_student_statuses
 
@@ -131,10 +133,15 @@ class PlanItem(NamedTuple):
 
 @dataclass(frozen=True)
 class Plan:
-    """The items of a course that the user sees, in order."""
+    """The items of a course that the user sees, in order.
+
+    Attributes:
+        linked: For instructors, the plan IDs of the items that were posted to or from other courses.
+    """
 
     course: CourseRow
     items: tuple[PlanItem, ...]
+    linked: frozenset[int] = frozenset()
 
     @cached_property
     def _by_id(self) -> dict[int, PlanItem]:
@@ -286,7 +293,8 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
         item = _staff_item(row, section, draft, quizzes.get(row.plan_id), is_erased=row.record in erased)
         if item is not None:
             items.append(item)
-    return Plan(course, tuple(items))
+    links = await session.query(list_records, CopyLinks.TYPE, session.person.number, course.course)
+    return Plan(course, tuple(items), frozenset(row.slot for row in links))
 
 
 async def _load_unpublished_quizzes(

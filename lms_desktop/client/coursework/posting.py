@@ -5,6 +5,7 @@ last. Anything else takes one write. A post that failed or was cancelled can be 
 """
 
 import dataclasses
+from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
@@ -24,6 +25,7 @@ from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.terms import load_terms, shift_term
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
+from lms_desktop.client.coursework.links import describe_broken_links, link_copies
 from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_input_error
 from lms_desktop.client.gradebook.explanation import category_name
@@ -96,11 +98,16 @@ class _Stored:
         return ItemCopy(self.content, place, self.encrypted, is_draft, publish_at)
 
 
-async def post_to_course(session: Session, *, course: int, item: int, target: PostTarget) -> str:
+async def post_to_course(
+    session: Session, *, course: int, item: int, target: PostTarget, together_with: Collection[int] = ()
+) -> str:
     """Copy an item of `course` into the section of the same name in another course, adding it if necessary.
+
+    The two are linked, so that a correction of either can be applied to the other.
 
     Args:
         item: A plan ID, or the current ID of an announcement or other item.
+        together_with: The plan IDs of other items that are being posted there.
 
     Returns:
         A sentence about anything that the user should check, or "".
@@ -112,6 +119,14 @@ async def post_to_course(session: Session, *, course: int, item: int, target: Po
     source = await _require(session, course, item)
     if drafts.get_solved_assignment(source.content):
         raise InvalidInputError(_("Solutions belong to one assignment. Add them in each course."))
+    note = await _post(session, course, source, target)
+    if source.place is not None:
+        await link_copies(session, source.place.plan_id, course, target.course)
+    broken = await describe_broken_links(session, source.content.text, course, target.course, together_with)
+    return f"{note} {broken}".strip()
+
+
+async def _post(session: Session, course: int, source: _Stored, target: PostTarget) -> str:
     existing = await _find_copy(session, source, target.course)
     if existing and not existing.draft:
         await _complete_category(session, existing)
@@ -239,8 +254,8 @@ async def _copy_quiz(
     bank: ItemBank, work: Coursework, content: Assignment, existing: _Stored | None
 ) -> QuizDraft:
     """Add the questions that `bank` lacks, and return a draft that uses them."""
-    load_questions = duplicate_questions if bank.course == work.course else copy_questions
-    plan = await load_questions(bank.session, work, bank)
+    add_questions = duplicate_questions if bank.course == work.course else copy_questions
+    plan = await add_questions(bank.session, work, bank)
     if existing and existing.work and existing.work.quiz_draft:
         _require_same_questions(existing.work.quiz_draft.content.plan, plan, bank)
     if work.row and content.points == _total(plan, bank):

@@ -43,7 +43,7 @@ async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -
         InvalidInputError: The draft's questions are invalid, the bank is full, or there is no quorum.
         CannotDecryptError, NodeRequestError: The questions are not available.
     """
-    key = await _load_key(session, quiz)
+    key = await load_questions(session, quiz)
     await target.load()
     known = await asyncio.to_thread(lambda: {encode(item): number for number, item in target.items.items()})
     ids = {index: known.pop(encode(item), 0) for index, item in enumerate(key.items)}
@@ -65,7 +65,7 @@ async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -
     return QuizPlan(tuple(map(to_entry, key.slots)), key.settings)
 
 
-async def _load_key(session: Session, quiz: Coursework) -> QuizKey:
+async def load_questions(session: Session, quiz: Coursework) -> QuizKey:
     """Return the quiz with options in their author's order, as far as the bank still has it."""
     bank = ItemBank(session, quiz.course)
     if quiz.quiz_draft is not None:

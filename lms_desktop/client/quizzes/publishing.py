@@ -25,6 +25,7 @@ from lms_desktop.client.files.blobs import (
     plaintext_manifest_hash,
     upload_files,
 )
+from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import (
     delete_records,
     load_record,
@@ -36,7 +37,7 @@ from lms_desktop.client.records import (
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, GradingType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, AssignmentRow, GradingType
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave, draft_reference
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.quizzes.quiz_records import ExamKey, PracticeKey, QuizAnswerKey
@@ -318,7 +319,16 @@ async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, 
 async def edit_quiz_settings(session: Session, quiz: QuizRow, settings: QuizSettings) -> WriteResult:
     """Change a published quiz's settings. Raises `CommandRejectedError` for any of `FIXED_SETTINGS`."""
     label = _("Settings of “{title}”").format(title=quiz.title)
-    return await session.send(QuizSettingsEdit(quiz.assignment, settings), label=label)
+    sent = await session.send(QuizSettingsEdit(quiz.assignment, settings), label=label)
+    await remember_edit(session, f"quiz-settings/{quiz.assignment}", sent, settings)
+    return sent
+
+
+async def settings_to_edit(session: Session, row: AssignmentRow) -> QuizSettings:
+    """Return the user's last edit of a quiz's settings if it is still in the outbox, or else the row's."""
+    assert row.quiz is not None
+    queued = await find_queued_edit(session, f"quiz-settings/{row.assignment}", QuizSettings)
+    return row.quiz if queued is None else queued[1]
 
 
 async def _released_key(session: Session, quiz: QuizRow) -> bytes:

@@ -164,7 +164,7 @@ class OtherCoursesField(QWidget):
         self._can_schedule = not is_quiz or supports_quiz_drafts(context.session)
         self.choices: dict[int, _CourseChoice] = {}
         self._rows = vbox(gap=2)
-        hints = [_("Each course gets its own copy. Later edits do not change the others.")]
+        hints = [_("Each course gets its own copy. Later edits change the others only if you choose to.")]
         if due is not None:
             hints.append(_("Opening and closing dates move as far as the due date."))
         hint = label(" ".join(hints), "small", wrap=True)

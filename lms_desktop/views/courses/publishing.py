@@ -23,6 +23,7 @@ from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import MaterialRow
 from lms_desktop.school.courses.sections import SectionRow
+from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.courses.form_dialog import (
     FormDialog,
     format_publish_label,
@@ -238,7 +239,8 @@ class PublishDialog(FormDialog):
         draft = item.draft if item is not None and isinstance(item.draft, api.Draft) else None
         current_id = (item.record or _get_item_id(draft)) if item is not None else 0
         if current_id in (0, self._opened_id):
-            await self.submit_form()
+            async with offering_corrections(self.context, self.course, self._plan_id):
+                await self.submit_form()
             return
         suspend_dialog(self)
         self.reopen()

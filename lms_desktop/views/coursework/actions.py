@@ -13,7 +13,9 @@ from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
 from lms_desktop.i18n import _
+from lms_desktop.school.copy_links import CopyLinks
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.views.corrections import compare_copies
 from lms_desktop.views.courses.versions import VersionHistoryDialog
 from lms_desktop.views.plan.actions import PlanActions
 from lms_desktop.views.screen.page import Page, Route
@@ -66,6 +68,10 @@ class CourseworkActions:
             return
         hint = _("Makes a draft copy in this course, without student work.")
         self._add(menu, "duplicate", _("Duplicate"), hint, self._duplicate)
+        if self._session.supports(CopyLinks):
+            hint = _("Shows how the copies that were posted to other courses differ from this one.")
+            compare = partial(compare_copies, self._page.context, self._work.course, self._work.plan_id)
+            self._add(menu, "correct", _("Correct copies ..."), hint, compare)
         menu.addSeparator()
         if row is None:
             hint = _("The draft will be deleted for all instructors of this course.")
@@ -77,7 +83,8 @@ class CourseworkActions:
         is_quiz = self._work.is_quiz
         text = _("Reopen submissions") if row.closed else _("Close submissions")
         hint = _("While it is closed, only students with an extension can submit.")
-        self._add(menu, "close", text, hint, partial(self._close, row))
+        if row.content.expects_work or row.closed:
+            self._add(menu, "close", text, hint, partial(self._close, row))
         if not row.archived and (not is_quiz or supports_quiz_drafts(self._session)):
             hint = (
                 _("Turns it back into a draft whose questions you can edit, until the first attempt starts.")

@@ -17,15 +17,12 @@ from lms_desktop.assessment.rubrics import Rubric
 from lms_desktop.client.courses.audience import Audience, load_audience, save_selection
 from lms_desktop.client.courses.course import (
     edit_assignment,
-    get_assignment,
     list_courses,
-    with_scale,
 )
 from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.submission_list import load_submission_list
-from lms_desktop.client.courses.versions import merge_edit
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.posting import PostTarget
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
@@ -36,13 +33,14 @@ from lms_desktop.client.programming.suites import load_suite
 from lms_desktop.client.session import Session
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.courses.form_dialog import format_publish_label, format_save_label
 from lms_desktop.views.courses.posting import OtherCoursesField, PostedItem, post_to_courses
 from lms_desktop.views.coursework.forms import AudienceForm, DetailsForm
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
-from lms_desktop.views.grade_changes.preview import confirm_edits, confirm_new_maximum
+from lms_desktop.views.grade_changes.preview import confirm_assignment_edit
 from lms_desktop.views.screen.autosave import FormAutosave, unsaved_changes_text
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import (
@@ -327,10 +325,11 @@ class CourseworkEditor(QWidget):
                 self.outdated.emit()
                 return
             rule, _scheme = await self.details.category.value()
-            if work.row is None:
-                await self.save_unpublished(content, rule, as_draft=as_draft)
-            else:
-                await self._save_published(work.row, content, rule)
+            async with offering_corrections(self.context, work.course, work.plan_id):
+                if work.row is None:
+                    await self.save_unpublished(content, rule, as_draft=as_draft)
+                else:
+                    await self._save_published(work.row, content, rule)
         finally:
             if isValid(self):
                 self._set_busy(False)
@@ -387,8 +386,13 @@ class CourseworkEditor(QWidget):
         await check_grading_change(session, old, content)
         audience, selection = await self.load_selection()
         exemptions = audience.changes(selection) if self.is_reassigned else {}
-        rescale = await self._confirm_edit(
-            old, content, changes.set_rule(rule), changes.set_exemptions(old.assignment, exemptions)
+        rescale = await confirm_assignment_edit(
+            self,
+            self.context,
+            old,
+            content,
+            changes.set_rule(rule),
+            changes.set_exemptions(old.assignment, exemptions),
         )
         if self.is_reassigned:
             await save_selection(session, audience, selection)
@@ -411,20 +415,3 @@ class CourseworkEditor(QWidget):
             )
         else:
             self.messages.success(_("“{title}” saved").format(title=content.title))
-
-    async def _confirm_edit(self, old: AssignmentRow, content: Assignment, *others: changes.Edit) -> bool:
-        """Preview the effect on grades, and return whether to rescale them."""
-        current = (await get_assignment(self.session, old.assignment)).content
-
-        def edits(rescale: bool) -> list[changes.Edit]:
-            edited = merge_edit(old.content, with_scale(old.content, content, rescale=rescale), current)
-            return [changes.set_assignment(old.assignment, edited), *others]
-
-        if old.content.points in (0, content.points) or content.grading is not GradingType.POINTS:
-            await confirm_edits(self, self.context, old.course, *edits(True))
-            return True
-        choice = await confirm_new_maximum(self, self.context, old.course, old.assignment, edits)
-        if choice is not None:
-            return choice
-        rubric = await load_rubric(self.session, course=old.course, assignment=old.assignment)
-        return rubric is None or rubric.factor.apply(rubric.points) == old.content.points

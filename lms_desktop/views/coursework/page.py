@@ -214,7 +214,7 @@ class CourseworkPage(Page):
         self._state.setText(text)
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
-        has_workspaces = work.content.expects_work and work.kind is ItemKind.ASSIGNMENT
+        has_workspaces = work.kind is ItemKind.ASSIGNMENT
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
         self._grade.setVisible(work.row is not None and not _is_practice(work))
         self._more.setVisible(work.row is not None or (data is not None and not work.is_new))

@@ -12,6 +12,8 @@ from PySide6.QtWidgets import QRadioButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
+from lms_desktop.client.courses.course import get_assignment, with_scale
+from lms_desktop.client.courses.versions import merge_edit
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.changes import (
@@ -22,11 +24,13 @@ from lms_desktop.client.gradebook.changes import (
     has_points,
     load_baseline,
     preview_changes,
+    set_assignment,
     set_grades,
 )
 from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.deadlines import MINUTE, has_passed
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, clear_layout, label, named, vbox
@@ -159,8 +163,40 @@ async def confirm_publication(
         await confirm_edits(parent, context, course, add_assignment(overdue, rule, selection), note=note)
 
 
+async def confirm_assignment_edit(
+    parent: QWidget,
+    context: PageContext,
+    old: AssignmentRow,
+    content: Assignment,
+    *others: Edit,
+    note: str = "",
+) -> bool:
+    """Preview the effect on grades of editing an assignment, and return whether to rescale them."""
+    session = context.session
+    current = (await get_assignment(session, old.assignment)).content
+
+    def edits(rescale: bool) -> list[Edit]:
+        edited = merge_edit(old.content, with_scale(old.content, content, rescale=rescale), current)
+        return [set_assignment(old.assignment, edited), *others]
+
+    if old.content.points in (0, content.points) or content.grading is not GradingType.POINTS:
+        await confirm_edits(parent, context, old.course, *edits(True), note=note)
+        return True
+    choice = await confirm_new_maximum(parent, context, old.course, old.assignment, edits, note=note)
+    if choice is not None:
+        return choice
+    rubric = await load_rubric(session, course=old.course, assignment=old.assignment)
+    return rubric is None or rubric.factor.apply(rubric.points) == old.content.points
+
+
 async def confirm_new_maximum(
-    parent: QWidget, context: PageContext, course: int, item: int, edits: Callable[[bool], Sequence[Edit]]
+    parent: QWidget,
+    context: PageContext,
+    course: int,
+    item: int,
+    edits: Callable[[bool], Sequence[Edit]],
+    *,
+    note: str = "",
 ) -> bool | None:
     """Offer to rescale a column's grades or keep their points, with a preview of `edits(rescale)`.
 
@@ -173,7 +209,7 @@ async def confirm_new_maximum(
         choice: await asyncio.to_thread(find_changes, book, edits(choice), now) for choice in (True, False)
     }
     if not has_points(book, item):
-        await confirm_changes(parent, context, previews[True])
+        await confirm_changes(parent, context, previews[True], note=note)
         return None
     rescale, keep = (
         named(QRadioButton(text), f"grade_changes.{name}", text)
@@ -182,8 +218,8 @@ async def confirm_new_maximum(
             ("keep", _("&Keep the points, so that percentages change")),
         )
     )
-    note = _("You changed the points possible. Your choice applies to drafts and released grades.")
-    dialog = GradeChangesDialog(parent, context, note, rescale, keep)
+    question = _("You changed the points possible. Your choice applies to drafts and released grades.")
+    dialog = GradeChangesDialog(parent, context, f"{note} {question}".strip(), rescale, keep)
     choice = True
 
     def choose(checked: bool) -> None:

@@ -280,11 +280,14 @@ class GradingPage(Page):
             needs_grading(student, self.form.rubric.pinned_criterion) for student in grading_list.rows
         )
         drafts = [row for row in grading_list.rows if row.has_unreleased_changes or row.has_autosave]
+        summary = _(
+            "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
+            "to release"
+        )
+        if not grading_list.row.content.expects_work:
+            summary = _("{course_title}  ·  {waiting} to grade  ·  {drafts} to release")
         self._subtitle.setText(
-            _(
-                "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
-                "to release"
-            ).format(
+            summary.format(
                 course_title=grading_list.course.content.title,
                 submitted=submitted,
                 count=len(grading_list.rows),

@@ -72,11 +72,12 @@ def release_badge(student: GradingRow) -> Badge:
 
 
 def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bool:
-    """Return whether a non-exempt student's submission has no score yet, overall or for a criterion."""
+    """Return whether a non-exempt student's work has no score yet, overall or for a criterion."""
     grade = grade_content(student)
     feedback_suffices = student.released is not None or student.grading is GradingType.UNGRADED
     ungraded = student.is_outdated or (grade.is_blank if feedback_suffices else grade.points is None)
     ungraded = ungraded or awaits_marks(grade)
     if criterion is not None and student.latest_grade and student.latest_grade.rubric:
         ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
-    return student.current_version is not None and ungraded and not student.exempt
+    is_on_paper = not student.expects_work and student.grading is not GradingType.UNGRADED
+    return (student.current_version is not None or is_on_paper) and ungraded and not student.exempt

@@ -35,6 +35,7 @@ from lms_desktop.client.grading.rubrics import (
 )
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grading.rubric_import import RubricImportDialog
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -385,8 +386,9 @@ class RubricDialog(Dialog):
         form.show_effects_on(grading_list)
 
         async def save() -> None:
-            if await form.save(row.assignment):
-                self.messages.success(_("Rubric saved"))
+            async with offering_corrections(context, row.course, row.assignment):
+                if await form.save(row.assignment):
+                    self.messages.success(_("Rubric saved"))
 
         self.on_submit = save
         FormAutosave(self, context, str(row.stable_id))

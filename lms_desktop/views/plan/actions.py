@@ -29,6 +29,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import has_passed
+from lms_desktop.views.corrections import compare_copies
 from lms_desktop.views.courses.form_dialog import format_unpublished_message
 from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
@@ -150,6 +151,10 @@ class PlanActions:
                 item.kind is ItemKind.QUIZ,
             )
             actions[_("Post to &other courses ...")] = lambda: post_to_courses(context, posted)
+        if self._plan.can_edit and item.plan_id in self._plan.linked and not item.solves:
+            actions[_("Correc&t copies ...")] = self._start(
+                compare_copies, context, self._course, item.plan_id
+            )
         if self._plan.can_edit and isinstance(item.draft, Draft):
             if item.solves:
                 actions[_("&Release solutions ...")] = self._start(self._release, item.draft)

@@ -18,6 +18,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
 from lms_desktop.school.courses.materials import Material, MaterialRow
+from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.courses.material_dialogs import SolutionsField, save_material
 from lms_desktop.views.courses.publishing import Publisher, notify_changed_meanwhile
 from lms_desktop.views.editor.editor import ContentEditor
@@ -198,7 +199,8 @@ class PageEditor(Page):
             self.context.go_back()
 
     async def _write(self, content: Material) -> bool:
-        await save_material(self.publisher, self._old, content)
+        async with offering_corrections(self.context, self._route.key, _get_id(self._old) or 0):
+            await save_material(self.publisher, self._old, content)
         self._autosave.clear()
         return True
 

@@ -25,6 +25,7 @@ from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.coursework.coursework import find_coursework
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
@@ -529,6 +530,8 @@ class Story:
         following = self.ids["next course"] = (
             await course.create_course(staff, Course("Next", "N", ""))
         ).record_id
+        page = await drafts.publish(staff, course=here, content=Material("Posted", text="For both classes"))
+        await post_to_course(staff, course=here, item=page.record_id, target=PostTarget(following))
         await course.enrol(staff, course=following, students=(yusuf,))
         await seed_gradebook(staff, following, ())
         offered = await grade_transfers.list_offerable(staff, course=here, student=yusuf)

@@ -22,6 +22,7 @@ from lms_desktop.client.courses.drafts import Content, Draft
 from lms_desktop.client.courses.placement import Placement, move
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidInputError, as_input_error
+from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.publishing import (
     list_key_records,
@@ -94,7 +95,15 @@ async def _save_record(
     if all(entry.plan_id != slot for entry in await bank.session.query(list_plan_entries, bank.course)):
         place = place or Placement()
         await move(bank.session, course=bank.course, items=[slot], section=place.section, before=place.before)
-    return await save_record(bank.session, draft, course=bank.course, slot=slot)
+    sent = await save_record(bank.session, draft, course=bank.course, slot=slot)
+    await remember_edit(bank.session, f"quiz-draft/{bank.course}/{slot}", sent, draft)
+    return sent
+
+
+async def quiz_draft_to_edit(session: Session, record: LoadedRecord[QuizDraft]) -> QuizDraft:
+    """Return the user's last edit of a draft if it is still in the outbox, or else the committed one."""
+    queued = await find_queued_edit(session, f"quiz-draft/{record.row.course}/{record.row.slot}", QuizDraft)
+    return record.content if queued is None else queued[1]
 
 
 async def delete_quiz_draft(

@@ -13,6 +13,7 @@ from lms_desktop.assessment.quiz import as_bank_item
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
+from lms_desktop.client.coursework.corrections.parts import ItemPart
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
@@ -21,6 +22,7 @@ from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
+from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.quizzes.items.answer_widget import captioned, option_text
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
@@ -235,11 +237,13 @@ class ItemAnalysisTab(QWidget):
             results = await self._scorer.load()
             corrected = results.with_key(results.key.corrected(row.index, item))
             await confirm_rescoring(editor, page, results, corrected)
-            await send(page, replace_answer_key(page.session, results.quiz, results.paper, corrected.key))
-            await self._scorer.accept_new_scores(results)
-            page.refresh()
-            if source is not None and also_bank.isChecked():
-                await bank.change({question: as_bank_item(item, source)})
+            quiz = results.quiz
+            async with offering_corrections(page.context, quiz.course, quiz.assignment, [ItemPart.QUESTIONS]):
+                await send(page, replace_answer_key(page.session, quiz, results.paper, corrected.key))
+                await self._scorer.accept_new_scores(results)
+                page.refresh()
+                if source is not None and also_bank.isChecked():
+                    await bank.change({question: as_bank_item(item, source)})
 
         editor = ItemDialog(
             page,

@@ -1,0 +1,115 @@
+"""Finds what a correction would change in each copy."""
+
+from collections.abc import Collection
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from lms_desktop.client.courses.drafts import get_solved_assignment
+from lms_desktop.client.coursework.corrections.parts import CopyState, ItemPart, load_copy_state
+from lms_desktop.client.coursework.links import find_linked_courses
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import CourseRow, get_course
+from lms_desktop.school.courses.plan import list_plan_entries
+from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
+
+
+class Difference(Enum):
+    """How a part of a copy relates to the corrected one."""
+
+    OUTDATED = auto()
+    """It is what the corrected item had before the edit."""
+    CONFLICTING = auto()
+    """It is something else, or the earlier value is unknown."""
+    FIXED = auto()
+    """It cannot be replaced, because the copy is a published quiz."""
+
+
+@dataclass(frozen=True, slots=True)
+class Correction:
+    """An edit of the `parts` of an item. Without `before`, it is a comparison of the item as it is."""
+
+    before: CopyState | None
+    after: CopyState
+    parts: tuple[ItemPart, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class LinkedCopy:
+    """A copy in another course. If it cannot be corrected, `state` is None and `problem` says why."""
+
+    course: CourseRow
+    state: CopyState | None
+    differences: dict[ItemPart, Difference]
+    problem: str = ""
+
+    @property
+    def name(self) -> str:
+        """The course's title and code."""
+        return f"{self.course.content.title} ({self.course.content.code})"
+
+
+async def load_linked_item(session: Session, course: int, item: int) -> CopyState | None:
+    """Return an item by its plan ID or current ID, or None if it has no copies. Raises `ClientError`."""
+    for entry in await session.query(list_plan_entries, course):
+        if item in (entry.plan_id, entry.record):
+            if await find_linked_courses(session, course, entry.plan_id):
+                return await load_copy_state(session, course, entry.plan_id)
+            break
+    return None
+
+
+async def find_correction(
+    session: Session, before: CopyState, edited: Collection[ItemPart] = ()
+) -> Correction:
+    """Return what has changed since `before` was loaded. Raises `ClientError`.
+
+    Args:
+        edited: Parts that count as changed even if their edit still waits to sync.
+    """
+    after = await load_copy_state(session, before.course, before.item.plan_id)
+    parts = tuple(part for part in ItemPart if part in edited or before.get(part) != after.get(part))
+    return Correction(before, after, parts)
+
+
+async def list_copies(session: Session, correction: Correction) -> list[LinkedCopy]:
+    """Compare each copy with the corrected item, in order of course name. Solutions are never passed on."""
+    source = correction.after
+    if get_solved_assignment(source.content):
+        return []
+    courses = await find_linked_courses(session, source.course, source.item.plan_id)
+    # A disaster recovery can lose a course.
+    rows = [
+        row for course in courses for row in await session.query(get_course, course, session.person.number)
+    ]
+    copies = [await load_copy(session, correction, row) for row in rows]
+    return sorted(copies, key=lambda copy: copy.name)
+
+
+async def load_copy(session: Session, correction: Correction, row: CourseRow) -> LinkedCopy:
+    """Compare one course's copy with the corrected item."""
+    if not row.is_staff:
+        return LinkedCopy(row, None, {}, _("You are not an instructor of this course."))
+    if row.archived:
+        return LinkedCopy(row, None, {}, _("This course is archived."))
+    try:
+        state = await load_copy_state(session, row.course, correction.after.item.plan_id)
+    except ClientError as error:
+        return LinkedCopy(row, None, {}, f"{error.message} {error.hint}".strip())
+    if state.item.archived:
+        return LinkedCopy(row, None, {}, _("It is archived there."))
+    compared = {part: _compare(correction, state, part) for part in correction.parts}
+    return LinkedCopy(row, state, {part: result for part, result in compared.items() if result})
+
+
+def _compare(correction: Correction, copy: CopyState, part: ItemPart) -> Difference | None:
+    theirs = copy.get(part)
+    new = correction.after.get(part)
+    old = correction.before.get(part) if correction.before else None
+    is_unsynced = old == new  # The edit has not reached `after` yet.
+    if theirs is None or new is None or (theirs == new and not is_unsynced):
+        return None
+    if copy.revision and (part is ItemPart.QUESTIONS or part.fields[0] in FIXED_SETTINGS):
+        return Difference.FIXED
+    return Difference.OUTDATED if theirs == old else Difference.CONFLICTING

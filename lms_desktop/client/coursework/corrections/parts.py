@@ -1,0 +1,174 @@
+"""The parts of an item that can be corrected, and one course's values for them."""
+
+import dataclasses
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum
+from typing import Any, Final
+
+from msgspec.structs import asdict, replace
+
+from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.assessment.rubrics import Rubric
+from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.courses.course import get_material
+from lms_desktop.client.courses.drafts import Draft, find_waiting_edit
+from lms_desktop.client.courses.materials import get_section
+from lms_desktop.client.courses.plan import PlanItem, load_plan
+from lms_desktop.client.courses.versions import content_to_edit
+from lms_desktop.client.coursework.coursework import Coursework, find_coursework
+from lms_desktop.client.coursework.questions import load_questions
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.programming.suites import load_suite
+from lms_desktop.client.quizzes.bank.quiz_drafts import outline, quiz_draft_to_edit
+from lms_desktop.client.quizzes.publishing import settings_to_edit
+from lms_desktop.client.records import LoadedRecord
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.courses.sections import Section
+
+PlanContent = Assignment | Material | Section
+
+OWN_FIELDS: Final = frozenset(
+    {"opens", "due", "closes", "zone", "selected_only", "scale", "solutions", "is_subheading"}
+)
+"""The content fields that each copy keeps. Every other one belongs to a `ItemPart`."""
+
+
+class ItemPart(Enum):
+    """A label, and the fields that are valid only together."""
+
+    TITLE = N_("Title"), ("title",)
+    TEXT = N_("Text"), ("text",)
+    FILES = N_("Files"), ("files",)
+    LINK = N_("Web address"), ("link",)
+    GRADING = N_("Grading"), ("grading", "points")
+    SUBMISSION = (
+        N_("Students submit"),
+        ("submission_type", "required_files", "required_files_only", "max_bytes"),
+    )
+    TOPIC_MODE = N_("Visibility of posts"), ("topic_mode",)
+    RUBRIC = N_("Rubric"), ("criteria",)
+    TESTS = N_("Python tests"), ("suite",)
+    QUESTIONS = N_("Questions"), ("questions",)
+    QUIZ_MODE = N_("Practice or exam mode"), ("practice", "exam_mode")
+    ATTEMPTS = N_("Attempts allowed"), ("attempts",)
+    TIME_LIMIT = N_("Time limit"), ("minutes",)
+    COUNTED_ATTEMPT = N_("Score to keep"), ("counted_attempt",)
+    SHUFFLE_QUESTIONS = N_("Shuffle questions"), ("shuffle_questions",)
+    SHUFFLE_OPTIONS = N_("Shuffle options"), ("shuffle_options",)
+    SHOW_ANSWERS = N_("Show correct answers and feedback with the results"), ("show_answers",)
+
+    def __init__(self, label: str, fields: tuple[str, ...]) -> None:
+        self._label = label
+        self.fields = fields
+
+    @property
+    def label(self) -> str:
+        """Its translated name."""
+        return _(self._label)
+
+
+@dataclass(frozen=True, slots=True)
+class CopyState:
+    """An item as one course has it, including the user's edits that wait to sync.
+
+    Attributes:
+        revision: The committed revision if it is published, and otherwise 0.
+        values: By the field names of `ItemPart`, in a form that can be compared between courses.
+        work: Set for an assignment or quiz.
+        is_waiting: It is a draft that an unsynced edit replaces.
+    """
+
+    course: int
+    item: PlanItem
+    content: PlanContent
+    revision: int
+    values: Mapping[str, Any]
+    work: Coursework | None = None
+    rubric: Rubric | None = None
+    is_waiting: bool = False
+
+    @property
+    def draft(self) -> Draft[Any] | None:
+        """The encrypted draft that holds its files, if there is one."""
+        return self.item.draft if isinstance(self.item.draft, Draft) else None
+
+    def get(self, part: ItemPart) -> tuple[Any, ...] | None:
+        """Return the values of a part's fields, or None if this kind of item lacks it."""
+        if part.fields[0] not in self.values:
+            return None
+        return tuple(self.values[name] for name in part.fields)
+
+
+async def load_copy_state(session: Session, course: int, plan_id: int) -> CopyState:
+    """Load an item of a course that the user is an instructor of.
+
+    Raises:
+        ClientError: It has been deleted, or cannot be read.
+    """
+    item = (await load_plan(session, course)).find(plan_id)
+    if item is None or item.is_erased:
+        raise InvalidInputError(_("It was deleted there."))
+    work = await find_coursework(session, course, plan_id) if item.is_coursework else None
+    if work is not None and work.is_quiz:
+        return await _load_quiz(session, item, work)
+    content, revision, is_waiting = await _load_content(session, course, item, work)
+    values = asdict(content)
+    rubric = None
+    if work is not None:
+        rubric = await load_rubric(session, course=course, assignment=work.stable_id) or Rubric()
+        values["criteria"] = tuple(replace(criterion, scale=UNSCALED) for criterion in rubric.criteria)
+        values["suite"] = await load_suite(session, course=course, assignment=work.stable_id)
+    return CopyState(course, item, content, revision, values, work, rubric, is_waiting)
+
+
+async def _load_content(
+    session: Session, course: int, item: PlanItem, work: Coursework | None
+) -> tuple[PlanContent, int, bool]:
+    """Return the `content`, `revision` and `is_waiting` of an `CopyState`."""
+    if isinstance(item.draft, Draft):
+        waiting = await find_waiting_edit(session, item.draft)
+        return waiting or item.draft.content, 0, waiting is not None
+    if not item.record:
+        raise CannotDecryptError(_("Draft not available"), hint=_("Try again when syncing has finished."))
+    row: Any
+    if work is not None:
+        row = work.row
+    elif item.is_heading:
+        row = await get_section(session, course=course, section=item.record)
+    else:
+        row = await get_material(session, item.record)
+    return await content_to_edit(session, item.record, row.content), row.revision, False
+
+
+async def _load_quiz(session: Session, item: PlanItem, work: Coursework) -> CopyState:
+    if work.quiz_draft is not None:
+        quiz = await quiz_draft_to_edit(session, work.quiz_draft)
+        content = outline(quiz, session.zone)
+        work = dataclasses.replace(work, content=content, quiz_draft=LoadedRecord(work.quiz_draft.row, quiz))
+        settings = quiz.plan.settings
+    else:
+        assert work.row is not None
+        content = await content_to_edit(session, work.record, work.content)
+        settings = await settings_to_edit(session, work.row)
+    key = await load_questions(session, work)
+    values = {
+        "title": content.title,
+        "text": content.text,
+        "grading": None,  # follows from `practice`
+        "points": 0 if content.points == key.points else content.points,
+        "questions": _comparable_questions(key),
+        **asdict(settings),
+    }
+    return CopyState(work.course, item, content, work.row.revision if work.row else 0, values, work)
+
+
+def _comparable_questions(key: QuizKey) -> tuple[Any, ...]:
+    """Return (questions, how many are drawn, points) for each slot. Bank IDs differ between courses."""
+    return tuple(
+        (tuple(key.items[index] for index in slot.pool), slot.count, slot.points) for slot in key.slots
+    )

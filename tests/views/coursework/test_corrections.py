@@ -1,0 +1,119 @@
+"""The offer to correct an item's copies, in real windows."""
+
+from msgspec.structs import replace
+
+from lms_desktop.client.courses import course, drafts
+from lms_desktop.client.courses.placement import Placement
+from lms_desktop.client.coursework.corrections.parts import CopyState, load_copy_state
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.courses.materials import Material
+from lms_desktop.school.deadlines import DAY
+from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.screen.page import Route
+from tests.support.exams import open_exam
+from tests.support.quiz_items import sample_quiz
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.coursework.pages import manage, open_coursework
+from tests.views.coursework.test_page import first_course, omar
+
+__all__ = ["omar"]
+ITEM = 7
+
+
+def publish(omar: Actor, home: int, content: drafts.Content) -> int:
+    return omar.run(
+        drafts.publish(omar.window.session, course=home, content=content, place=Placement(ITEM))
+    ).record_id
+
+
+def post(omar: Actor, home: int, code: str, item: int = ITEM) -> int:
+    session = omar.window.session
+    other = omar.run(course.create_course(session, Course(f"Science {code}", code, ""))).record_id
+    omar.run(post_to_course(session, course=home, item=item, target=PostTarget(other)))
+    return other
+
+
+def state(omar: Actor, number: int) -> CopyState:
+    return omar.run(load_copy_state(omar.window.session, number, ITEM))
+
+
+def accept_offer(omar: Actor) -> None:
+    omar.wait_for_text("are unchanged")
+    omar.press("toast.action")
+
+
+def test_conflicts_are_shown_and_new_points_are_previewed_for_each_class(omar: Actor) -> None:
+    session = omar.window.session
+    home = first_course(omar)
+    record = publish(omar, home, Assignment("Lab", "Measure it.", None, now_ms() + DAY, session.zone, 1000))
+    graded = post(omar, home, "8B")
+    renamed = post(omar, home, "8C")
+    copy = state(omar, renamed)
+    assert isinstance(copy.content, Assignment)
+    content = replace(copy.content, title="Lab for 8C")
+    omar.run(
+        course.edit_assignment(session, assignment=copy.item.record, replaces=copy.revision, content=content)
+    )
+    student = omar.run(course.list_students(session, course=home, enrolled=True))[0].person
+    omar.run(course.enrol(session, course=graded, students=(student,)))
+    number = state(omar, graded).item.record
+    (row,) = omar.run(grades.load_grading_list(session, assignment=number)).rows
+    omar.run(grades.save_grade_draft(session, assignment=number, row=row, points=800, feedback=""))
+
+    open_coursework(omar, record)
+    omar.type("coursework.title", "Lab 1")
+    omar.type("coursework.points", "20")
+    omar.press("coursework.ok")
+    accept_offer(omar)
+    dialog = omar.dialog("corrections")
+    assert "Now: Lab for 8C" in omar.visible_text(dialog)
+    assert not omar.find(f"corrections.{renamed}.title").isChecked()
+    assert find_label_problems(dialog) == []
+    omar.press("corrections.ok", settle=False)
+    assert "Science 8B" in omar.visible_text(omar.dialog("grade_changes"))
+    omar.press("grade_changes.ok", settle=False)
+    omar.wait_until_closed("corrections")
+    summaries = [state(omar, other).item.summary for other in (graded, renamed)]
+    assert [(each.title, each.points) for each in summaries] == [("Lab 1", 2000), ("Lab for 8C", 2000)]
+    assert omar.run(load_gradebook(session, course=graded)).lines[0].cells[0].latest.points == 1600
+
+    manage(omar, "correct")
+    omar.press(f"corrections.{renamed}.title")
+    omar.press("corrections.ok")
+    omar.wait_until_closed("corrections")
+    assert state(omar, renamed).content.title == "Lab 1"
+
+
+def test_editing_a_page_offers_to_correct_its_copy(omar: Actor) -> None:
+    home = first_course(omar)
+    publish(omar, home, Material("Lihgt", text="It bends."))
+    other = post(omar, home, "8B")
+    omar.window.shell.navigate(Route("edit_page", home, "", ITEM))
+    omar.type("page_dialog.title", "Light")
+    omar.press("page_dialog.ok")
+    omar.wait_for_text("are unchanged")
+    assert state(omar, other).content.title == "Lihgt"
+    accept_offer(omar)
+    omar.press("corrections.ok")
+    omar.wait_for_text("Corrected in Science 8B")
+    assert state(omar, other).content.title == "Light"
+
+
+def test_correcting_a_key_leads_to_the_same_quiz_in_the_other_class(omar: Actor) -> None:
+    home = first_course(omar)
+    quiz = omar.run(open_exam(omar.window.session, home, key=sample_quiz("short_answer"))).assignment
+    other = post(omar, home, "8B", quiz)
+    open_coursework(omar, quiz, Tab.RESULTS)
+    omar.press("analysis.correct")
+    omar.type("item_dialog.answers.1.text", "Lisboa")
+    omar.press("item_dialog.ok")
+    accept_offer(omar)
+    assert "use Correct key" in omar.visible_text(omar.dialog("corrections"))
+    omar.press(f"corrections.{other}.open")
+    omar.wait_until(lambda: omar.page.work is not None and omar.page.work.course == other)
