@@ -37,6 +37,12 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.courses.year_end import list_copy_invitations
+from lms_desktop.school.discussions.listing import (
+    TopicReplyRow,
+    list_topic_reviews,
+    list_unread_topic_replies,
+)
+from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.school.gradebook.grade_transfers import list_open_offers
 from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
 from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
@@ -62,6 +68,7 @@ INBOX_CHANGES = (
     | Changes.GRADES
     | Changes.PEOPLE
     | Changes.MESSAGES
+    | Changes.DISCUSSIONS
     | Changes.ANNOUNCEMENTS
     | Changes.MATERIALS
     | Changes.SUBMISSIONS
@@ -83,6 +90,9 @@ class InboxKind(StrEnum):
     FEEDBACK = "feedback"
     MESSAGE = "message"
     REPLY = "reply"
+    TOPIC_REPLY = "topic_reply"
+    REPORTED_POSTS = "reported_posts"
+    WAITING_POSTS = "waiting_posts"
     CLASS_ANSWER = "class_answer"
     ANNOUNCEMENT = "announcement"
     MATERIAL = "material"
@@ -117,6 +127,7 @@ class InboxItem:
         number: Id of the record to open. Its type depends on `kind`. A group has none.
         course: Id of the related course, or 0.
         notice: The full story of a rejection.
+        post: The post to show in the topic `number`.
     """
 
     kind: InboxKind
@@ -128,6 +139,7 @@ class InboxItem:
     course: int = 0
     student: int | None = None
     notice: RejectionNotice | None = None
+    post: int | None = None
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -138,6 +150,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items = [
             *_student_items(overview),
             *await _assignment_items(session, [*overview.due, *overview.practice, *overview.topics]),
+            *await _topic_reply_items(session),
             *await _submission_conflict_items(session),
             *await _quarantined_save_items(session),
         ]
@@ -146,6 +159,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         accommodations = await load_accommodations(session)
         items = [
             *await _question_items(session),
+            *await _topic_review_items(session),
             *await _transfer_items(session),
             *await _copy_course_items(session),
             *await _late_submission_items(
@@ -415,6 +429,58 @@ async def _question_items(session: Session) -> list[InboxItem]:
         )
         for thread in await list_unanswered_threads(session, limit=MAX_QUESTIONS)
     ]
+
+
+async def _topic_reply_items(session: Session) -> list[InboxItem]:
+    """Return an item per topic with unread replies to the student. It opens the oldest of them."""
+    if not session.supports(TopicPost):
+        return []
+    topics: dict[int, list[TopicReplyRow]] = {}
+    for row in await session.query(list_unread_topic_replies, session.person.number):
+        topics.setdefault(row.assignment, []).append(row)
+    items = []
+    for assignment, replies in topics.items():
+        newest = replies[0]
+        n = len(replies)
+        if n == 1:
+            title = _("{name} replied to your post: “{title}”")
+        else:
+            title = ngettext("{n} reply to your posts: “{title}”", "{n} replies to your posts: “{title}”", n)
+        items.append(
+            InboxItem(
+                InboxKind.TOPIC_REPLY,
+                (InboxKind.TOPIC_REPLY, newest.post),
+                title.format(n=n, name=newest.name, title=newest.title),
+                newest.course_title,
+                newest.timestamp,
+                assignment,
+                newest.course,
+                post=replies[-1].post,
+            )
+        )
+    return items
+
+
+async def _topic_review_items(session: Session) -> list[InboxItem]:
+    """Return an item per topic with reported posts, and one per topic with posts to approve."""
+    if not session.supports(TopicPost):
+        return []
+    items = []
+    for row in await session.query(list_topic_reviews, session.person.number):
+        reported = ngettext("{n} reported post: “{title}”", "{n} reported posts: “{title}”", row.reported)
+        waiting = ngettext("{n} post to approve: “{title}”", "{n} posts to approve: “{title}”", row.waiting)
+        # Each report is announced anew. A class's posts are announced once.
+        for kind, n, title, timestamp, key in (
+            (InboxKind.REPORTED_POSTS, row.reported, reported, row.reported_at, row.reported_at),
+            (InboxKind.WAITING_POSTS, row.waiting, waiting, row.waiting_at, 0),
+        ):
+            if n:
+                text = title.format(n=n, title=row.title)
+                where = row.assignment, row.course
+                items.append(
+                    InboxItem(kind, (kind, row.assignment, key), text, row.course_title, timestamp, *where)
+                )
+    return items
 
 
 async def _late_submission_items(

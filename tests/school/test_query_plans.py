@@ -41,6 +41,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (keys.list_topic_keys, (1, 1)),
     (keys.list_eligible_students, (1,)),
     (listing.list_topic_posts, (1, 1)),
+    (listing.list_topics_to_share, (1, 1)),
     (listing.list_topic_reviews, (1,)),
     (listing.list_unread_topic_replies, (1,)),
     (listing.list_rejected_posts, (1, 1)),

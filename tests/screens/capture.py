@@ -66,6 +66,7 @@ from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
 from tests.screens.administrator import administrator_screens
 from tests.screens.attempts import capture_attempt
 from tests.screens.course import course_screens, school_announcements
+from tests.screens.discussions import discussion_screens
 from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
 from tests.screens.item_bank import item_bank_screens
@@ -530,6 +531,7 @@ async def capture_all(
                 theme.apply(scheme)
                 camera = Camera(folder / scheme, wanted, size)
                 await quiz_result_screens(camera, school)
+                await discussion_screens(camera, school)
                 paths += camera.taken
         finally:
             await asyncio.to_thread(school.close)

@@ -164,7 +164,7 @@ def _advise_author(row: RejectionRow) -> str:
     if row.kind == Submission.KIND:
         return _("The files were not kept. Submit again, or ask your instructor.")
     if row.kind in (TopicPost.KIND, TopicPostEdit.KIND) and row.code != Outcome.WRITTEN_BEFORE_ERASURE:
-        return _("Open the discussion to get your text back.")
+        return _("You can copy its text until you clear this notice.")
     if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.
         return _("Check that your latest changes are there, and make them again if they are not.")
     return _("It was not saved. Do it again if you still need it.")

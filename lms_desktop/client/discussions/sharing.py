@@ -9,6 +9,7 @@ Concurrent runs by several instructors are harmless: the newest key is used, and
 
 import asyncio
 import logging
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -35,7 +36,7 @@ from lms_desktop.school.discussions.keys import (
     list_eligible_students,
     list_topic_keys,
 )
-from lms_desktop.school.discussions.listing import TopicPostRow, list_unshared_versions
+from lms_desktop.school.discussions.listing import TopicPostRow, list_topics_to_share, list_unshared_versions
 from lms_desktop.school.discussions.posts import (
     MAX_POSTS_PER_COMMAND,
     TopicPostContent,
@@ -114,19 +115,29 @@ async def share_course_topics(session: Session, course: int, overrides: Override
     if any(item.kind in _KINDS and not item.state.is_settled for item in await session.outbox()):
         return
     readers = await _load_readers(session, course, overrides)
-    keys: dict[int, list[TopicKeyRow]] = {}
-    for row in await session.query(list_course_topic_keys, course, person):
-        keys.setdefault(row.assignment, []).append(row)
+    keys = await _load_keys_by_topic(session, course)
     for number, stable_id, content in drafts:
         with suppress(CommandRejectedError):  # It was deleted meanwhile.
             audience = readers.audience(number, stable_id, content)
-            await _extend_keys(session, audience, keys.get(stable_id, []))
-            await _current_or_new_key(session, audience, keys.get(stable_id, []))
+            await _extend_keys(session, audience, keys[stable_id])
+            await _current_or_new_key(session, audience, keys[stable_id])
     now = await session.now_ms()
+    to_share = {row.assignment for row in await session.query(list_topics_to_share, course, person)}
     for topic in topics:
         with suppress(CommandRejectedError):
             audience = readers.audience(topic.assignment, topic.stable_id, topic.content)
-            await _update_topic(session, topic, audience, keys.get(topic.stable_id, []), now)
+            rows = []
+            if topic.assignment in to_share:
+                rows = await session.query(list_unshared_versions, topic.assignment, person)
+            await _update_topic(session, topic, audience, keys[topic.stable_id], rows, now)
+
+
+async def _load_keys_by_topic(session: Session, course: int) -> defaultdict[int, list[TopicKeyRow]]:
+    """Return a course's topic keys by stable ID."""
+    keys = defaultdict(list)
+    for row in await session.query(list_course_topic_keys, course, session.person.number):
+        keys[row.assignment].append(row)
+    return keys
 
 
 async def _list_scheduled_topics(session: Session, course: int) -> list[tuple[int, int, Assignment]]:
@@ -141,11 +152,15 @@ async def _list_scheduled_topics(session: Session, course: int) -> list[tuple[in
 
 
 async def _update_topic(
-    session: Session, topic: TopicRow, audience: _TopicAudience, keys: Sequence[TopicKeyRow], now: int
+    session: Session,
+    topic: TopicRow,
+    audience: _TopicAudience,
+    keys: Sequence[TopicKeyRow],
+    unshared: Sequence[TopicPostRow],
+    now: int,
 ) -> None:
     """A topic that has ended gets a new key only when there is a post to share."""
     await _extend_keys(session, audience, keys)
-    unshared = await session.query(list_unshared_versions, topic.assignment, session.person.number)
     unshared = [row for row in unshared if row.author not in audience.excluded]
     closes = topic.content.closes
     has_ended = topic.is_archived or topic.is_locked or (closes is not None and has_passed(closes, now))
@@ -217,7 +232,7 @@ async def require_topic_key(session: Session, topic: TopicRow) -> TopicKey:
     key = await TopicKeyring(session, keys).current()
     if key is None:
         raise CannotDecryptError(
-            _("The class cannot be given new posts until an instructor has signed in."),
+            _("Posts cannot be approved until an instructor has signed in."),
             hint=_("Try again then."),
         )
     return key

@@ -23,6 +23,7 @@ from lms_desktop.school.discussions.listing import (
     PostFilter,
     RejectedPostRow,
     TopicPostRow,
+    get_rejected_post,
     list_post_versions,
     list_posts_by_author,
     list_rejected_posts,
@@ -66,12 +67,14 @@ class UnsentPost:
     Attributes:
         record: The ID of its command. Pass that of a rejected one to `clear_notice`.
         text: Empty if it cannot be fetched or decrypted at present.
+        edits: The post of which it is a new version, if it waits.
         rejection: Why it was rejected, or "" while it waits.
     """
 
     record: int
     text: str
     timestamp: int
+    edits: int | None = None
     rejection: str = ""
 
 
@@ -107,11 +110,26 @@ class Discussion:
         """Whether the user cannot read some of these posts until an instructor signs in."""
         return any(post.awaits_key for post in self.posts)
 
+    def editable_text(self, post: DecryptedPost) -> str:
+        """Return the text from which an edit starts: that of the user's latest edit, even one that waits."""
+        waiting = [each.text for each in self.unsent if each.edits == post.row.post and each.text]
+        return waiting[-1] if waiting else post.text
+
     def can_reply(self, post: DecryptedPost) -> bool:
         """Return whether to offer replying. The class must be able to see what is being answered."""
         row = post.row
         is_public = not (post.problem or row.is_hidden or row.is_held)
         return is_public and row.parent is None and not self.obstacle
+
+    def can_approve(self, post: DecryptedPost) -> bool:
+        """Return whether the post waits for the user's approval."""
+        row = post.row
+        needs_approval = self.topic.content.topic_mode is TopicMode.APPROVE_FIRST and row.is_held
+        return (
+            needs_approval
+            and row.can_moderate
+            and not (post.problem or row.is_hidden or self.topic.is_archived)
+        )
 
     def can_report(self, post: DecryptedPost, person: int) -> bool:
         """Return whether to offer `person`, the user, to report a post."""
@@ -129,7 +147,7 @@ def describe_mode(topic: TopicRow) -> str:
     if not topic.holds_posts:
         return _("The class and its staff can read the posts.")
     if topic.content.topic_mode is TopicMode.APPROVE_FIRST:
-        return _("The class can read a student's post once staff have approved it.")
+        return _("Classmates can read a student's post once staff have approved it.")
     return _("Students see only their own posts until an instructor reveals them all.")
 
 
@@ -273,46 +291,53 @@ async def _load_unsent(
         and derive_record_id(*item.key) not in listed
     ]
     posts = await asyncio.gather(
-        *(_load_rejected(session, topic, row) for row in rejected),
+        *(_load_rejected(session, row) for row in rejected),
         *(_load_waiting(session, topic, item) for item in waiting),
     )
     return tuple(sorted(filter(None, posts), key=lambda post: post.timestamp))
 
 
 async def _load_waiting(session: Session, topic: TopicRow, item: OutboxItem) -> UnsentPost | None:
-    text = _read_own_text(session, topic, await session.link.call(GetEnvelope(*item.key)))
-    return None if text is None else UnsentPost(derive_record_id(*item.key), text, item.queued_ms)
-
-
-async def _load_rejected(session: Session, topic: TopicRow, row: RejectedPostRow) -> UnsentPost | None:
-    envelope = None
-    with suppress(NodeRequestError):  # A guest has to download an entry from before its snapshot.
-        envelope = await session.link.call(GetCommand(row.position))
-    text = _read_own_text(session, topic, envelope) or ""
-    return UnsentPost(row.rejection, text, row.timestamp, outcome_message(row.code))
-
-
-def _read_own_text(session: Session, topic: TopicRow, raw: bytes | None) -> str | None:
-    """Return the text of the user's signed post or edit, or None unless it is for this topic.
-
-    It is empty if it was encrypted for keys that the user no longer has.
-    """
+    raw = await session.link.call(GetEnvelope(*item.key))
     if raw is None:
         return None
+    command, text = _read_own_command(session, topic.course, raw)
+    if command.assignment != topic.assignment:
+        return None
+    edits = command.post if isinstance(command, TopicPostEdit) else None
+    return UnsentPost(derive_record_id(*item.key), text, item.queued_ms, edits)
+
+
+async def _load_rejected(session: Session, row: RejectedPostRow) -> UnsentPost:
+    raw = None
+    with suppress(NodeRequestError):  # A guest has to download an entry from before its snapshot.
+        raw = await session.link.call(GetCommand(row.position))
+    text = "" if raw is None else _read_own_command(session, row.course, raw)[1]
+    return UnsentPost(row.rejection, text, row.timestamp, rejection=outcome_message(row.code))
+
+
+async def load_rejected_text(session: Session, rejection: int) -> str:
+    """Return the text of one of the user's rejected commands, or "" unless it is a post that they can read.
+
+    Unlike `load_discussion`, this also works if the topic has been unpublished.
+    """
+    rows = await session.query(get_rejected_post, session.person.number, rejection)
+    return (await _load_rejected(session, rows[0])).text if rows else ""
+
+
+def _read_own_command(session: Session, course: int, raw: bytes) -> tuple[TopicPost | TopicPostEdit, str]:
+    """Return the user's signed post or edit with its text, which is empty if their keys cannot decrypt it."""
     envelope = Envelope.parse(raw)
     command = decode(_VERSION_COMMANDS[envelope.kind], envelope.body)
     content = command.content
-    if command.assignment != topic.assignment or content.student is None:
-        return None
+    wrapped_key = content.student.ciphertext if content.student else b""
     command_id = CommandRef(envelope.author, envelope.client_session, envelope.seq)
-    context = command_id.context(TopicPostContent.TYPE, topic.course, topic.assignment)
+    context = command_id.context(TopicPostContent.TYPE, course, command.assignment)
     try:
-        key = unwrap_item_key(
-            content.student.ciphertext, session.keys.encryption, content.commitment, context
-        )
-        return decode(TopicPostContent, decrypt_item(key, content.ciphertext, context)).text
+        key = unwrap_item_key(wrapped_key, session.keys.encryption, content.commitment, context)
+        return command, decode(TopicPostContent, decrypt_item(key, content.ciphertext, context)).text
     except InvalidDataError:
-        return ""
+        return command, ""
 
 
 async def write_post(

@@ -14,6 +14,7 @@ from lms_desktop.school.courses.courses import (
     teaches_student_sql,
 )
 from lms_desktop.school.courses.drafts import find_assignment
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.encrypted_items import EncryptedItem
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
 from lms_desktop.school.people.erasures import erasure_mark, schedule_erasure
@@ -221,7 +222,10 @@ def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandCont
         UPDATE school_rejections SET is_seen = 1
         WHERE author = ? AND (kind, code, course, assignment) = (?, ?, ?, ?) AND position <= ?"""
     db.executemany(sql, [(ctx.author, *row) for row in rows])
-    return RuleResult((command.rejection,), Changes.PROGRESS, audited=False, student=ctx.author)
+    changes = Changes.PROGRESS
+    if any(kind in (TopicPost.KIND, TopicPostEdit.KIND) for kind, *_rest in rows):  # Its topic shows it too.
+        changes |= Changes.DISCUSSIONS
+    return RuleResult((command.rejection,), changes, audited=False, student=ctx.author)
 
 
 @rule(

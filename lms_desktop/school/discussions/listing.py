@@ -35,10 +35,12 @@ class PostFilter(IntEnum):
     """Which of a topic's posts to list."""
 
     ALL = 0
+    """Except those of other people that are hidden."""
     TO_REVIEW = 1
     """Those that the reader moderates, and that are reported or wait for approval."""
     OWN = 2
     """The reader's posts, and the replies to them."""
+    HIDDEN = 3
 
 
 class TopicPostRow(EncryptedRow):
@@ -98,9 +100,10 @@ _IS_REPORTED = "EXISTS (SELECT 1 FROM school_topic_reports t WHERE t.post = p.po
 _AWAITS_APPROVAL = f"""(r.topic_mode = {TopicMode.APPROVE_FIRST:d} AND NOT p.is_by_staff AND NOT p.is_hidden
     AND NOT {is_shared_sql("p.latest")} AND NOT {is_erased_sql("p.latest")})"""
 _FILTERS = {
-    PostFilter.ALL: "TRUE",
+    PostFilter.ALL: "NOT p.is_hidden OR p.author = :reader",
     PostFilter.TO_REVIEW: f"{_MODERATES} AND ({_IS_REPORTED} OR {_AWAITS_APPROVAL})",
     PostFilter.OWN: ":reader IN (p.author, q.author)",
+    PostFilter.HIDDEN: "p.is_hidden",
 }
 _VISIBLE = f"""
 SELECT p.post, p.parent, CASE WHEN {_SEES_HISTORY} THEN p.latest
@@ -221,6 +224,14 @@ def list_posts_by_author(db: Database, assignment: int, reader: int, author: int
     return _load_versions(db, [version for (version,) in rows], reader)
 
 
+_UNSHARED = f"""CROSS JOIN school_topic_versions v ON v.post = p.post
+LEFT JOIN school_item_recipients c ON c.item = v.version AND c.recipient = {CLASS}
+WHERE NOT p.is_hidden
+    AND CASE WHEN c.key NOT NULL THEN {is_erased_sql("c.key")}
+        ELSE v.version = p.latest AND (:held OR p.is_by_staff OR NOT {HOLDS_POSTS_SQL}) END
+    AND NOT {is_erased_sql("v.version")} AND {_MODERATES}"""
+
+
 @query
 def list_unshared_versions(
     db: Database, assignment: int, reader: int, include_held: bool = False
@@ -229,37 +240,57 @@ def list_unshared_versions(
 
     They are the newest ones that are not shared, and those whose topic key has been erased.
     """
-    sql = f"""
-        SELECT v.version FROM {_POSTS} CROSS JOIN school_topic_versions v ON v.post = p.post
-        LEFT JOIN school_item_recipients c ON c.item = v.version AND c.recipient = {CLASS}
-        WHERE p.assignment = :assignment AND NOT p.is_hidden
-            AND CASE WHEN c.key NOT NULL THEN {is_erased_sql("c.key")}
-                ELSE v.version = p.latest AND (:held OR p.is_by_staff OR NOT {HOLDS_POSTS_SQL}) END
-            AND NOT {is_erased_sql("v.version")} AND {_MODERATES}
-        ORDER BY v.position"""
+    sql = f"SELECT v.version FROM {_POSTS} {_UNSHARED} AND p.assignment = :assignment ORDER BY v.position"
     rows = db.execute(sql, {"assignment": assignment, "reader": reader, "held": include_held})
     return _load_versions(db, [version for (version,) in rows], reader)
+
+
+class TopicIdRow(Row):
+    """The ID of a topic."""
+
+    assignment: int
+
+
+@query
+def list_topics_to_share(db: Database, course: int, reader: int) -> list[TopicIdRow]:
+    """Return the topics of a course for which `list_unshared_versions` has rows."""
+    sql = f"""
+        SELECT DISTINCT a.assignment FROM school_assignments a
+        CROSS JOIN school_revisions r ON r.revision = a.revision
+        CROSS JOIN school_topic_posts p ON p.assignment = a.assignment {_UNSHARED} AND a.course = :course"""
+    return fetch_rows(TopicIdRow, db.execute(sql, {"course": course, "reader": reader, "held": False}))
 
 
 class RejectedPostRow(Row):
     """A rejected post or edit. Its text is in the log entry at `position`. `code` is an `Outcome`."""
 
     rejection: int
+    course: int
     position: int
     code: int
     timestamp: int
 
 
+_REJECTED_POSTS = f"""
+SELECT * FROM school_rejections
+WHERE author = ? AND kind IN ({TopicPost.KIND}, {TopicPostEdit.KIND})
+    AND is_reported AND code <> {Outcome.WRITTEN_BEFORE_ERASURE:d}
+    AND position NOT IN (SELECT position FROM school_erased)"""
+
+
 @query(remote=Remote("author"))
 def list_rejected_posts(db: Database, assignment: int, author: int) -> list[RejectedPostRow]:
     """Return a person's newest `MAX_REJECTED_POSTS` in a topic whose notices they have not cleared."""
-    sql = f"""
-        SELECT * FROM school_rejections
-        WHERE author = ? AND assignment = ? AND kind IN ({TopicPost.KIND}, {TopicPostEdit.KIND})
-            AND is_reported AND NOT is_seen AND code <> {Outcome.WRITTEN_BEFORE_ERASURE:d}
-            AND position NOT IN (SELECT position FROM school_erased)
-        ORDER BY position DESC LIMIT {MAX_REJECTED_POSTS}"""
-    return fetch_rows(RejectedPostRow, db.execute(sql, (author, assignment)))
+    sql = f"{_REJECTED_POSTS} AND assignment = ? AND NOT is_seen ORDER BY position DESC LIMIT ?"
+    return fetch_rows(RejectedPostRow, db.execute(sql, (author, assignment, MAX_REJECTED_POSTS)))
+
+
+@query(remote=Remote("author", scoped=False))
+def get_rejected_post(db: Database, author: int, rejection: int) -> list[RejectedPostRow]:
+    """Return one of a person's rejected posts or edits by the ID of its command, or no rows."""
+    return fetch_rows(
+        RejectedPostRow, db.execute(f"{_REJECTED_POSTS} AND rejection = ?", (author, rejection))
+    )
 
 
 class TopicReviewRow(Row):

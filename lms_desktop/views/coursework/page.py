@@ -26,6 +26,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.plan_items import ItemKind
+from lms_desktop.school.discussions.listing import PostFilter
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.coursework.actions import CourseworkActions
@@ -33,6 +34,7 @@ from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
 from lms_desktop.views.coursework.quiz_editor import QuizEditor
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
+from lms_desktop.views.discussions.panel import DiscussionTab
 from lms_desktop.views.quizzes.monitor.tabs import QuizResultTabs
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -64,7 +66,7 @@ class CourseworkPage(Page):
     The route "coursework" has a course as `key` and a plan ID as `item`, or only an assignment's ID as `key`.
     "edit_coursework" opens its Details. "new_assignment", "new_quiz" and "new_discussion" have a course, and
     optionally a `Placement`. "quiz_question" has a published quiz as `key` and the index of a question to
-    select.
+    select. "review_posts" has a published topic as `key`, and lists its posts that await a decision.
     """
 
     reload_on = (
@@ -85,6 +87,7 @@ class CourseworkPage(Page):
         self.work: Coursework | None = None
         self.editor: CourseworkEditor | None = None
         self.submission_list: SubmissionListPage | None = None
+        self.discussion: DiscussionTab | None = None
         self.results: QuizResultTabs | None = None
         self._bank: ItemBank | None = None
         self._needs_new_editor = self._was_saved = False
@@ -106,7 +109,11 @@ class CourseworkPage(Page):
         self._footer = vbox()
         self.tabs.currentChanged.connect(self._mark_primary_action)
         self._requested_question: int | None = None
-        if route.name == "quiz_question":
+        self._post_filter = PostFilter.ALL
+        if route.name == "review_posts":
+            self._post_filter = PostFilter.TO_REVIEW
+            self._route = Route("coursework", route.key, route.title)
+        elif route.name == "quiz_question":
             self._requested_question = route.item
             self._route = Route("coursework", route.key, route.title)
         elif route.name != "coursework":
@@ -195,6 +202,7 @@ class CourseworkPage(Page):
             self.assignment_id = assignment
             self._needs_new_editor = True
             self._build_result_tabs(work)
+            self._build_posts_tab(work)
         editor = self.editor
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
         if self._needs_new_editor or (is_idle and data != (editor and editor.data)):
@@ -253,6 +261,15 @@ class CourseworkPage(Page):
             self._actions.addWidget(results.release)
             results.release.setVisible(not _is_practice(work))
             results.release.stackUnder(self._more)  # `tab_order` follows the order of children
+
+    def _build_posts_tab(self, work: Coursework) -> None:
+        if self.discussion is not None:
+            self.discussion.close_page()
+            self.discussion = None
+        if work.row is not None and work.content.is_topic:
+            self.discussion = DiscussionTab(self.context, work.course, work.row.assignment, self._post_filter)
+            self.discussion.refresh()
+        self.tabs.fill(Tab.POSTS, self.discussion)
 
     def _build_editor(self, data: EditorData | None) -> None:
         if self.editor is not None:
@@ -348,8 +365,9 @@ class CourseworkPage(Page):
 
     def on_changes(self, changes: ChangeSet) -> None:
         super().on_changes(changes)
-        if self.submission_list is not None:
-            self.submission_list.on_changes(changes)
+        for tab in (self.submission_list, self.discussion):
+            if tab is not None:
+                tab.on_changes(changes)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
         """Students' work changes only the results."""
@@ -362,8 +380,9 @@ class CourseworkPage(Page):
         for part in (self.editor, self.results):
             if part is not None:
                 part.stop()
-        if self.submission_list is not None:
-            self.submission_list.close_page()
+        for tab in (self.submission_list, self.discussion):
+            if tab is not None:
+                tab.close_page()
         self.editor = None
         super().close_page()
 

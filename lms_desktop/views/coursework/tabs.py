@@ -17,17 +17,19 @@ class Tab(IntEnum):
 
     ATTEMPTS = 0
     RESULTS = 1
-    SUBMISSIONS = 2
-    DETAILS = 3
-    QUESTIONS = 4
-    RUBRIC = 5
-    TESTS = 6
-    SETTINGS = 7
+    POSTS = 2
+    SUBMISSIONS = 3
+    DETAILS = 4
+    QUESTIONS = 5
+    RUBRIC = 6
+    TESTS = 7
+    SETTINGS = 8
 
 
 _TITLES = (
     N_("Attempts"),
     N_("Results"),
+    N_("Posts"),
     N_("Submissions"),
     N_("Details"),
     N_("Questions"),

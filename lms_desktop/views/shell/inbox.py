@@ -13,13 +13,16 @@ from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QTabWidget, QWidget
 
 from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, dismiss_submission
+from lms_desktop.client.discussions.topics import load_rejected_text
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
+from lms_desktop.views.discussions.post_text import PostText
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import EmptyState, named, reserve_space, set_visible, vbox
+from lms_desktop.views.widgets.common import Card, EmptyState, named, reserve_space, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
@@ -32,6 +35,9 @@ KIND_LABELS = {
     InboxKind.FEEDBACK: (N_("Feedback"), "success"),
     InboxKind.MESSAGE: (N_("New message"), "accent"),
     InboxKind.REPLY: (N_("New reply"), "accent"),
+    InboxKind.TOPIC_REPLY: (N_("New reply"), "accent"),
+    InboxKind.REPORTED_POSTS: (N_("Reported"), "danger"),
+    InboxKind.WAITING_POSTS: (N_("To approve"), "accent"),
     InboxKind.CLASS_ANSWER: (N_("Answer"), "accent"),
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
     InboxKind.ASSIGNMENT: (N_("Assignment"), "accent"),
@@ -73,6 +79,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
     assignment = Route("assignment", item.number, item.subtitle)
     question = Route("questions", 0, _("Messages"), item.number)
     grading = Route("grading", item.number, item.subtitle, item.student)
+    review = Route("review_posts", item.number, item.subtitle)
     return {
         InboxKind.ASSIGNMENT: assignment,
         InboxKind.DISCUSSION: assignment,
@@ -81,6 +88,9 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),
         InboxKind.MESSAGE: question,
         InboxKind.REPLY: question,
+        InboxKind.TOPIC_REPLY: Route("assignment", item.number, item.subtitle, item.post),
+        InboxKind.REPORTED_POSTS: review,
+        InboxKind.WAITING_POSTS: review,
         InboxKind.CLASS_ANSWER: question,
         InboxKind.QUESTION: Route("staff_questions", 0, _("Messages"), item.number),
         InboxKind.LATE: grading,
@@ -117,7 +127,14 @@ def show_notice(parent: QWidget, session: Session, notice: RejectionNotice, mess
     dialog = confirm(parent, "rejection", prompt, messages, action)
     dialog.cancel_button.setText(_("Close"))
     dialog.cancel_button.setAccessibleName(_("Close"))
+    if notice.row.kind in (TopicPost.KIND, TopicPostEdit.KIND):
+        dialog.tasks.start(_add_rejected_text(dialog, session, notice.row.rejection))
     return dialog
+
+
+async def _add_rejected_text(dialog: Dialog, session: Session, rejection: int) -> None:
+    if text := await load_rejected_text(session, rejection):
+        dialog.add(Card(PostText("rejection.text", _("Your post"), text), padding=10, role="inset"))
 
 
 class InboxDialog(Dialog):

@@ -41,6 +41,7 @@ PAGES = {
     "assignment_preview": ("submissions.assignment_page", "AssignmentPreviewPage"),
     "coursework": ("coursework.page", "CourseworkPage"),
     "quiz_question": ("coursework.page", "CourseworkPage"),
+    "review_posts": ("coursework.page", "CourseworkPage"),
     "edit_coursework": ("coursework.page", "CourseworkPage"),
     "new_assignment": ("coursework.page", "CourseworkPage"),
     "new_quiz": ("coursework.page", "CourseworkPage"),

@@ -47,6 +47,7 @@ from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.discussions.panel import DiscussionPanel
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
@@ -83,9 +84,11 @@ MAX_PAGE_WIDTH = 1500
 
 
 class AssignmentPage(Page):
-    """Shows one assignment to the signed-in student."""
+    """Shows one assignment to the signed-in student. The route's `item` may be a topic's post to show."""
 
-    reload_on = Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.SUBMISSIONS | Changes.GRADES
+    reload_on = (
+        Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.SUBMISSIONS | Changes.GRADES | Changes.DISCUSSIONS
+    )
     shortcut_help = STEP_SHORTCUTS
 
     def __init__(self, context: PageContext, route: Route) -> None:
@@ -128,6 +131,8 @@ class AssignmentPage(Page):
         self.submit_panel = SubmitPanel(self, self._assignment)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
         self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
+        self.discussion: DiscussionPanel | None = None
+        self._requested_post = route.item or 0
         self.workspace_panel = self.submit_panel.workspace
         banners = (
             *self.submit_panel.notices,
@@ -140,7 +145,7 @@ class AssignmentPage(Page):
             self._extension_banner,
         )
         task = vbox(self._instructions, self._rubric, gap=16)
-        work = vbox(
+        self._work = work = vbox(
             self._grade,
             self.quiz_panel,
             self.submit_panel.receipt,
@@ -215,9 +220,17 @@ class AssignmentPage(Page):
         self._rubric.setVisible(bool(cards))
         if details.row.quiz is not None:
             await self.quiz_panel.load(details)
+        elif self.session.person.role is Role.STUDENT and details.row.content.is_topic:
+            await self._load_discussion()
         elif self.session.person.role is Role.STUDENT:
             await self.workspace_panel.load(details)
         self.refresh_after(details.deadline.status.availability.transitions)
+
+    async def _load_discussion(self) -> None:
+        if self.discussion is None:
+            self.discussion = DiscussionPanel(self, self._assignment, post=self._requested_post)
+            self._work.addWidget(self.discussion)
+        await self.discussion.load()
 
     def show_assignment(self, details: AssignmentDetails) -> None:
         """Update the page from the loaded assignment."""
@@ -261,6 +274,10 @@ class AssignmentPage(Page):
                 self._late_policy_banner,
             ):
                 widget.hide()
+            return
+        if content.is_topic:
+            self.submit_panel.hide()
+            self._versions.hide()
             return
         current = details.current_version
         self._collected_banner.set_message(

@@ -1,6 +1,8 @@
 """Class discussions on real nodes: who can decrypt what, as the class and its staff change."""
 
 import asyncio
+from contextlib import closing
+from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
@@ -25,16 +27,18 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.discussions.keys import list_topic_keys
-from lms_desktop.school.discussions.posts import TopicPost
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.discussions.topics import get_topic, list_topics
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.trust.topic_keys import sign_topic_key
 from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.gateway.support import open_home
 from tests.support.async_tests import async_test
@@ -313,28 +317,59 @@ async def test_disaster_recovery_restores_posts_edits_and_moderation(classroom: 
 
 
 @async_test
+async def test_a_restored_backup_keeps_shared_and_held_posts_apart(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    author, classmate = classroom.students
+    topic = await start_topic(classroom, TopicMode.APPROVE_FIRST)
+    await post(classroom.instructor, topic, "Prompt")
+    await post(author, topic, "Held")
+    (share := tmp_path / "share").mkdir()
+    await back_up(classroom.admin, share)
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+    with closing(machine):
+        await machine.restart()
+        recovery_key = read_recovery_key(classroom.school.folder / "recovery-kit.pdf")
+        await restore_latest(
+            machine, share, recovery_key, classroom.passphrase(classroom.admin.person.username)
+        )
+        for reader, expected in ((classroom.instructor, ["Prompt", "Held"]), (classmate, ["Prompt"])):
+            assert (
+                await texts(await sign_in(classroom.school, reader.person.username, machine), topic)
+                == expected
+            )
+
+
+@async_test
 async def test_without_a_quorum_a_post_waits_and_a_rejected_one_returns_its_text(lab: Classroom) -> None:
     staff = lab.instructor
     (student,) = lab.students
     *others, own = lab.school.nodes
     locked, still_open = [await start_topic(lab) for _ in range(2)]
     await eventually(lambda: student.query(get_topic, still_open, student.person.number))
+    first = await post(student, still_open, "Draft")
     own.stop()
     await moderation.set_locked(staff, assignment=locked, locked=True)
     for node in others:
         node.stop()
     await own.restart()
-    for topic, text in ((locked, "Too late"), (still_open, "In time")):
-        build = await prepare_post(student, TopicPost, topic, None, text)
+    for build in (
+        await prepare_post(student, TopicPost, locked, None, "Too late"),
+        await prepare_post(student, TopicPostEdit, still_open, first, "In time"),
+    ):
         assert (await student.send(build, label="Post", wait_s=0)).is_pending
+    discussion = await load_discussion(student, assignment=still_open)
+    assert discussion.editable_text(discussion.posts[0]) == "In time"
     (waiting,) = (await load_discussion(student, assignment=locked)).unsent
     assert (waiting.text, waiting.rejection) == ("Too late", "")
 
     await asyncio.gather(*(node.restart() for node in others))
-    await eventually(lambda: texts(student, still_open))
-    assert await texts(student, still_open) == ["In time"]
     elsewhere = await sign_in(lab.school, student.person.username, others[0])
-    await eventually(lambda: texts(elsewhere, still_open))
+
+    async def has_synced() -> bool:
+        return await texts(elsewhere, still_open) == ["In time"]
+
+    await eventually(has_synced)
     (rejected,) = (await load_discussion(elsewhere, assignment=locked)).unsent
     assert (rejected.text, rejected.rejection) == ("Too late", Outcome.TOPIC_LOCKED.message)
     await clear_notice(elsewhere, rejected.record)

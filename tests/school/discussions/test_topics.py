@@ -139,7 +139,8 @@ def test_only_moderators_see_reports_and_each_version_is_reported_once(room: Cla
     world.accept(room.bo, TopicPostReport(debate.topic, world.accept(room.ann, debate.make_edit(post))))
     assert [row.reported for row in list_topic_reviews(world.db, room.instructor)] == [1]
     world.accept(room.instructor, TopicPostHide(debate.topic, (post,), True))
-    assert reporters(room.instructor) == ()
+    assert [row.reporters for row in debate.rows(room.instructor, PostFilter.HIDDEN)] == [()]
+    assert debate.rows(room.instructor) == []
 
 
 def test_a_flood_is_bounded_and_removed_in_one_step(room: Classroom) -> None:

@@ -1,0 +1,206 @@
+"""Holding a class discussion in real windows."""
+
+from typing import Any
+
+import pytest
+from PySide6.QtWidgets import QApplication
+
+from lms_desktop.client.courses import course
+from lms_desktop.client.discussions import topics
+from lms_desktop.client.discussions.topics import prepare_post
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.inbox import InboxItem, InboxKind
+from lms_desktop.school.courses.assignments import TopicMode
+from lms_desktop.school.discussions.keys import list_topic_keys
+from lms_desktop.school.discussions.listing import POSTS_PER_PAGE
+from lms_desktop.school.discussions.posts import TopicPost
+from lms_desktop.views.discussions.panel import DiscussionPanel
+from lms_desktop.views.discussions.post_text import PostText
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.inbox import route_for_item, show_notice
+from lms_desktop.views.widgets.common import ScrollPage, find_ancestor
+from tests.support.discussions import topic_content
+from tests.support.polling import eventually
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+
+
+@pytest.fixture
+def omar(open_app) -> Actor:
+    return open_app("A").sign_in("omar")
+
+
+@pytest.fixture
+def mia(open_app) -> Actor:
+    return open_app("A").sign_in("mia")
+
+
+def publish(omar: Actor, **fields: Any) -> int:
+    """Publish a topic, and wait until the instructor's app has shared its key without opening it."""
+    staff = omar.window.session
+    home = omar.run(course.list_courses(staff))[0].course
+    topic = omar.run(
+        course.add_assignment(staff, course=home, content=topic_content(staff.zone, **fields))
+    ).record_id
+
+    async def is_shared() -> bool:
+        return any(key.holders for key in await staff.query(list_topic_keys, topic, staff.person.number))
+
+    omar.run(eventually(is_shared))
+    return topic
+
+
+def write(actor: Actor, topic: int, text: str, parent: int | None = None) -> int:
+    return actor.run(
+        topics.write_post(actor.window.session, assignment=topic, text=text, parent=parent)
+    ).record_id
+
+
+def open_topic(actor: Actor, route: Route) -> DiscussionPanel:
+    actor.window.shell.navigate(route)
+    actor.wait_until(lambda: (panel := actor.page.findChild(DiscussionPanel)) and panel.discussion)
+    return actor.page.findChild(DiscussionPanel)
+
+
+def shown(panel: DiscussionPanel) -> list[str]:
+    cards = sorted(panel.posts.cards.values(), key=panel.posts.layout().indexOf)
+    return [text.toPlainText() for card in cards for text in card.findChildren(PostText)]
+
+
+def inbox_item(actor: Actor, kind: InboxKind) -> InboxItem | None:
+    return next((item for item in actor.window.shell.inbox if item.kind is kind), None)
+
+
+def follow(actor: Actor, kind: InboxKind) -> DiscussionPanel:
+    actor.wait_until(lambda: inbox_item(actor, kind))
+    item = inbox_item(actor, kind)
+    assert item is not None
+    route = route_for_item(item, actor.window.session.person.role)
+    assert route is not None
+    return open_topic(actor, route)
+
+
+def test_a_post_is_approved_answered_reported_and_hidden(omar: Actor, mia: Actor, open_app) -> None:
+    topic = publish(omar, topic_mode=TopicMode.APPROVE_FIRST)
+    markup = '<img src="http://localhost/x.png"> ![a](file:///etc/passwd) **Yes**'
+    panel = open_topic(mia, Route("assignment", topic))
+    assert not mia.page.submit_panel.isVisible()
+    panel.composer.text.setPlainText(markup)
+    panel.composer.text.setFocus()
+    mia.press_keys("Ctrl+Return")
+    mia.wait_for_text("Waiting for approval")
+    assert (shown(panel), panel.composer.text.toPlainText()) == ([markup], "")
+    (post,) = panel.posts.cards
+    mia.window.shell.navigate(Route("student"))
+
+    review = follow(omar, InboxKind.WAITING_POSTS)
+    assert find_label_problems(omar.window) == []
+    omar.press(f"discussion.post.{post}.approve")
+    omar.wait_for_text("No posts are reported or waiting")
+
+    yusuf = open_app("A").sign_in("yusuf")
+    assert shown(open_topic(yusuf, Route("assignment", topic))) == [markup]
+    yusuf.press(f"discussion.post.{post}.reply", settle=False)
+    yusuf.dialog("topic_reply").text.setPlainText("Rude")
+    yusuf.press("topic_reply.ok", settle=False)
+    omar.wait_until(lambda: shown(review) == [markup, "Rude"])
+    (reply,) = review.posts.cards.keys() - {post}
+    write(yusuf, topic, "Kind")
+    omar.press("discussion.approve_page", settle=False)
+    omar.dialog("approve_posts")
+    write(yusuf, topic, "Unread")
+    omar.press("approve_posts.ok", settle=False)
+    omar.wait_until(lambda: shown(review) == ["Unread"])
+
+    panel = follow(mia, InboxKind.TOPIC_REPLY)
+    assert find_label_problems(mia.window) == []
+    mia.wait_until(lambda: inbox_item(mia, InboxKind.TOPIC_REPLY) is None)
+    mia.press(f"discussion.post.{reply}.report", settle=False)
+    mia.press("report_post.ok", settle=False)
+    mia.wait_for_text("You reported this")
+    follow(omar, InboxKind.REPORTED_POSTS)
+    omar.wait_for_text("Reported by Mia Larsen")
+    omar.press(f"discussion.post.{reply}.hide")
+    yusuf.wait_for_text("Hidden by staff")
+    assert "report" not in yusuf.visible_text(yusuf.page).lower()
+    mia.wait_until(lambda: shown(panel) == [markup, "Kind"])
+
+
+def test_posts_are_revealed_edited_and_locked(omar: Actor, mia: Actor) -> None:
+    topic = publish(omar, topic_mode=TopicMode.HIDDEN_UNTIL_REVEALED)
+    post = write(mia, topic, "First")
+    panel = open_topic(mia, Route("assignment", topic))
+    mia.wait_for_text("Not revealed yet")
+    mia.press(f"discussion.post.{post}.edit", settle=False)
+    mia.dialog("topic_edit").text.setPlainText("Second")
+    mia.press("topic_edit.ok", settle=False)
+    mia.wait_until(lambda: shown(panel) == ["Second"])
+
+    open_topic(omar, Route("coursework", topic))
+    omar.choose_menu_item(f"discussion.post.{post}.more", f"discussion.post.{post}.history")
+    history = omar.dialog("post_history")
+    assert [text.toPlainText() for text in history.findChildren(PostText)] == ["Second", "First"]
+    history.reject()
+    omar.press("discussion.reveal", settle=False)
+    omar.press("reveal_posts.ok", settle=False)
+    mia.wait_until(lambda: panel.discussion.posts[0].row.topic_key)
+
+    mia.type("discussion.text", "Unfinished")
+    mia.window.shell.navigate(Route("student"))
+    panel = open_topic(mia, Route("assignment", topic))
+    mia.wait_until(lambda: panel.composer.text.toPlainText() == "Unfinished")
+    omar.press("discussion.lock")
+    mia.wait_for_text("This discussion is locked")
+    assert not panel.composer.isVisible()
+
+    with pytest.raises(CommandRejectedError):
+        write(mia, topic, "Too late")
+    mia.wait_for_text("This was not posted")
+    mia.press(f"discussion.unsent.{panel.discussion.unsent[0].record}.copy")
+    assert QApplication.clipboard().text() == "Too late"
+    mia.wait_until(lambda: inbox_item(mia, InboxKind.REJECTED))
+    item = inbox_item(mia, InboxKind.REJECTED)
+    assert item is not None
+    assert item.notice is not None
+    show_notice(mia.window, mia.window.session, item.notice, mia.page.messages)
+    assert mia.find("rejection.text").toPlainText() == "Too late"
+    mia.press("rejection.ok", settle=False)
+    mia.wait_until(lambda: not panel.discussion.unsent)
+
+    omar.press(f"discussion.post.{post}.student")
+    omar.wait_until(lambda: omar.page.objectName() == "page.student_page")
+
+
+def test_a_flood_is_paged_moves_nothing_and_is_removed_in_one_step(omar: Actor, mia: Actor) -> None:
+    topic = publish(omar)
+    prompt = write(omar, topic, "Prompt")
+    student = mia.window.session
+    spam = mia.run(prepare_post(student, TopicPost, topic, None, "spam\n" * 1_000))
+    mia.run(student.send_batch([(spam, "Post")] * POSTS_PER_PAGE))
+    panel = open_topic(omar, Route("coursework", topic))
+    omar.wait_until(lambda: panel.discussion.pages == 2)
+    omar.settle()
+    assert len(panel.posts.cards) == POSTS_PER_PAGE
+
+    scroll = find_ancestor(panel, ScrollPage)
+    assert scroll is not None
+    card = panel.posts.cards[panel.discussion.posts[10].row.post]
+    assert card.height() < scroll.height()
+    scroll.ensureWidgetVisible(card)
+
+    def position() -> int:
+        return card.mapTo(scroll, card.rect().topLeft()).y()
+
+    before = position()
+    offset = card.y()
+    write(mia, topic, "A reply above it", prompt)
+    omar.wait_until(lambda: card.y() > offset and position() == before)
+
+    omar.press("discussion.top.next")
+    omar.wait_until(lambda: panel.discussion.page == 1)
+    name = f"discussion.post.{panel.discussion.posts[0].row.post}"
+    omar.choose_menu_item(f"{name}.more", f"{name}.mute_and_hide")
+    omar.press("mute_and_hide.ok", settle=False)
+    omar.wait_until(lambda: shown(panel) == ["Prompt"])
+    open_topic(mia, Route("assignment", topic))
+    mia.wait_for_text("muted you")
