@@ -1,6 +1,7 @@
 """Screenshots of the administrator's pages: people, audit log, computers, diagnostics and backups."""
 
 from dataclasses import replace
+from datetime import date
 from typing import Any
 
 from msgspec import structs
@@ -36,7 +37,9 @@ from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.settings import SchoolSettingsDialog
+from lms_desktop.views.shell.terms_dialog import TermsDialog
 from lms_desktop.views.shell.window import AppWindow
+from tests.support.terms import three_terms
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
 from tests.views.school import current_page
@@ -153,6 +156,7 @@ async def administrator_screens(
     await camera.capture_dialog(
         "school-settings", window, SchoolSettingsDialog(window, context, lambda: None)
     )
+    await camera.capture_dialog("terms", window, TermsDialog(window, context, three_terms(date(2026, 11, 2))))
     await camera.capture_dialog("access-settings", window, await AccessSettingsDialog.load(window, context))
     await camera.capture_page("backup", window, Route("backup"))
     backups: Any = current_page(window)

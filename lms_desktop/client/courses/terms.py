@@ -2,7 +2,7 @@
 
 import secrets
 from collections.abc import Sequence
-from datetime import date
+from datetime import date, timedelta
 
 from msgspec.structs import replace
 
@@ -14,6 +14,10 @@ from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm, TermsSave, find_overlap, list_terms
 from lms_desktop.school.limits import MAX_NUMBER
 
+SUGGESTED_LENGTH = timedelta(weeks=13)
+YEAR_SHIFT = timedelta(weeks=52)
+"""Whole weeks, so that terms keep their days of the week."""
+
 
 async def load_terms(session: Session, *, deleted: bool = False) -> list[SchoolTerm]:
     """Return the terms of all school years in date order, and with `deleted` also the deleted ones."""
@@ -23,6 +27,35 @@ async def load_terms(session: Session, *, deleted: bool = False) -> list[SchoolT
 def new_term(year: str, name: str, first: date, last: date) -> SchoolTerm:
     """Return an unsaved term with a new ID."""
     return SchoolTerm(secrets.randbelow(MAX_NUMBER) + 1, year, name, first.toordinal(), last.toordinal())
+
+
+def suggest_next_term(terms: Sequence[SchoolTerm], today: date) -> SchoolTerm:
+    """Return a term that follows the last of `terms` in its school year, or a first one that starts today."""
+    if terms:
+        first = terms[-1].last_day + timedelta(days=1)
+        year = terms[-1].year
+    else:
+        first = today
+        year = _name_year(today, today + YEAR_SHIFT)
+    name = _("Term {number}").format(number=sum(term.year == year for term in terms) + 1)
+    return new_term(year, name, first, first + SUGGESTED_LENGTH - timedelta(days=1))
+
+
+def suggest_next_year(terms: Sequence[SchoolTerm]) -> list[SchoolTerm]:
+    """Repeat the last school year of `terms`, which are in date order, a year later."""
+    old = [term for term in terms if term.year == terms[-1].year]
+    year = _name_year(old[0].first_day + YEAR_SHIFT, old[-1].last_day + YEAR_SHIFT)
+    days = [(term.first_day + YEAR_SHIFT, term.last_day + YEAR_SHIFT) for term in old]
+    # A year without gaps is a day or two longer than the shift.
+    earliest = old[-1].last_day + timedelta(days=1)
+    return [
+        new_term(year, term.name, max(first, earliest), last)
+        for term, (first, last) in zip(old, days, strict=True)
+    ]
+
+
+def _name_year(first: date, last: date) -> str:
+    return str(first.year) if first.year == last.year else f"{first.year}–{last:%y}"
 
 
 async def save_terms(

@@ -6,8 +6,9 @@ from datetime import date
 from typing import NamedTuple
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.gradebook.terms import SchoolTerm
 
 
@@ -67,6 +68,27 @@ def describe_period(book: Gradebook) -> str:
         return book.period.full_name
     years = dict.fromkeys(term.year for term in book.terms)
     return _("Whole year ({years})").format(years=", ".join(years)) if years else ""
+
+
+def describe_undecided(book: Gradebook) -> str:
+    """Say what staff have yet to decide about a course's terms, or return ""."""
+    sentences = []
+    if items := book.items_without_term:
+        text = ngettext(
+            "{n} item is not in any term: {names}.", "{n} items are not in any term: {names}.", len(items)
+        )
+        sentences.append(text.format(n=len(items), names=summarize_names([item.title for item in items])))
+    if book.is_weighted_by_term:
+        if not book.terms:
+            sentences.append(
+                _("The year's total is weighted by term, but the school has no terms for this course.")
+            )
+        elif names := [
+            term_name(book.terms, term) for term in book.terms if book.scheme.term_weight(term.id) is None
+        ]:
+            text = _("These terms have no weight, so they do not count in the year's total: {names}.")
+            sentences.append(text.format(names=summarize_names(names)))
+    return " ".join(sentences)
 
 
 def term_columns(book: Gradebook, term: SchoolTerm) -> tuple[int, ...]:

@@ -59,7 +59,7 @@ class CoursePage(Page):
         self._title = ElidedLabel("", "title")
         self._subtitle = ElidedLabel("", "small")
         self._copy_notice = Banner(
-            "", "accent", button(_("&Copy to a new term ..."), "course.copy", on_click=self._copy_course)
+            "", "accent", button(_("&Copy course ..."), "course.copy", on_click=self._copy_course)
         )
         self._archived = pill(_("Archived"), "warning")
         self._ask = button(
@@ -79,7 +79,7 @@ class CoursePage(Page):
             _("More course actions"),
             {
                 _("&Edit course ..."): lambda: self.tasks.start(self._edit_course()),
-                _("&Copy to a new term ..."): self._copy_course,
+                _("&Copy course ..."): self._copy_course,
                 _("&Import course ..."): self._import_course,
                 _("E&xport course ..."): self._export_course,
                 _("&Archive or unarchive ..."): self._archive_course,

@@ -471,14 +471,14 @@ MAX_SHIFT_DAYS = 3_660
 
 
 class CopyCourseDialog(FormDialog):
-    """Copies a course to a new term, with a live preview of the shifted due dates."""
+    """Copies a course to later dates, with a live preview of the shifted due dates."""
 
     WIDTH = 760
 
     def __init__(
         self, parent: QWidget, context: PageContext, course: int, on_done: Callable[[int], None]
     ) -> None:
-        title = _("Copy course to a new term")
+        title = _("Copy course")
         submit_text = _("Co&py course")
         super().__init__(
             parent, context, "copy_dialog", title, submit_text, lambda: on_done(self.new_course_id)
@@ -540,7 +540,7 @@ class CopyCourseDialog(FormDialog):
             self._counts,
             self.schedule,
             label(
-                _("Items published during the term are scheduled for the same point in the new term."),
+                _("Items published during the course are scheduled for the same point in the copy."),
                 "small",
                 wrap=True,
             ),

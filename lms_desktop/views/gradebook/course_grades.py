@@ -19,15 +19,18 @@ from lms_desktop.client.gradebook.explanation import (
     explain_scheme,
     explain_total,
     format_total,
+    total_title,
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report, report_name
+from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.i18n import _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.grade_changes.change_history import changes_card
 from lms_desktop.views.gradebook.dialogs import print_reports
 from lms_desktop.views.gradebook.grade_transfers import OfferGradesDialog
+from lms_desktop.views.gradebook.terms import PeriodSelector
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
     Card,
@@ -54,7 +57,9 @@ class CourseGradesPage(Page):
     """The route's key is the course. Its item is the student, who defaults to the user."""
 
     reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PEOPLE
+    _year: Gradebook
     _book: Gradebook
+    """The selected period of `_year`."""
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -62,6 +67,8 @@ class CourseGradesPage(Page):
         self._student: int = route.item or self.session.person.number
         self._title = ElidedLabel("", "title")
         self._subtitle = ElidedLabel("", "muted")
+        self._period = PeriodSelector("course_grades.term")
+        self._period.currentIndexChanged.connect(lambda _index: self._show_period())
         self._report = menu_button(
             "course_grades.report",
             _("Signed &report"),
@@ -97,7 +104,9 @@ class CourseGradesPage(Page):
         self._calculation = Card(gap=10)
         side = ScrollPage(self._calculation, None, padding=0)
         side.setFixedWidth(SIDE_WIDTH)
-        header = hbox(vbox(self._title, self._subtitle, gap=2), self._transfer, self._report, stretch=0)
+        header = hbox(
+            vbox(self._title, self._subtitle, gap=2), self._period, self._transfer, self._report, stretch=0
+        )
         self.set_content(
             wrap_layout(
                 vbox(header, hbox(self._tabs, side, gap=16), gap=14, margins=(24, 20, 24, 20), stretch=1)
@@ -112,7 +121,7 @@ class CourseGradesPage(Page):
         book = await load_gradebook(self.session, course=self._course, student=self._student, former=True)
         if not book.lines:
             raise InvalidInputError(_("This student is no longer in the course."))
-        self._book = book
+        self._year = book
         line = book.lines[0]
         self._title.set_full_text(_("Grades for {name}").format(name=line.name))
         self._subtitle.set_full_text(
@@ -120,13 +129,19 @@ class CourseGradesPage(Page):
         )
         set_visible(self._report, book.course.is_staff)
         set_visible(self._transfer, book.course.is_staff)
+        self._period.show_terms(book)
+        self._show_period()
+        self._refresh_history()
+
+    def _show_period(self) -> None:
+        book = self._book = narrow_to_term(self._year, self._period.currentData())
+        line = book.lines[0]
         rows = explain_items(book, line)
         for number, (row, cell) in enumerate(zip(rows, line.cells, strict=False)):
             if cell.is_draft:
                 draft = _("Draft: {grade}").format(grade=mark_text(cell.latest) or "–")
                 rows[number] = row._replace(note=" · ".join(filter(None, (draft, row.note))))
         self.table.set_rows(rows)
-        self._refresh_history()
         steps = [
             vbox(label(name, "strong", wrap=True), label(value, wrap=True), gap=2)
             for name, value in explain_total(book, line)
@@ -135,7 +150,15 @@ class CourseGradesPage(Page):
         rules = label(explain_scheme(book.scheme), "small", wrap=True)
         clear_layout(self._calculation.body)
         self._calculation.body.addLayout(
-            vbox(label(_("Course total"), "muted"), total, divider(), *steps, divider(), rules, gap=10)
+            vbox(
+                label(total_title(book), "muted", wrap=True),
+                total,
+                divider(),
+                *steps,
+                divider(),
+                rules,
+                gap=10,
+            )
         )
 
     def _refresh_history(self) -> None:
@@ -159,7 +182,7 @@ class CourseGradesPage(Page):
         choose_save_path(
             self,
             _("Save signed report"),
-            report_name(self._book.lines[0]),
+            report_name(self._book.lines[0], self._book.period),
             lambda path: self.tasks.start(self.save_report(path, then_print=then_print), busy=self._report),
         )
 

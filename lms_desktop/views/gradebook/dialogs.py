@@ -12,7 +12,9 @@ from pathlib import Path
 from msgspec.structs import replace
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.totals import to_percent
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
@@ -24,10 +26,11 @@ from lms_desktop.client.gradebook.editing import (
     release_manual_grades,
     save_edits,
 )
-from lms_desktop.client.gradebook.explanation import format_percent
+from lms_desktop.client.gradebook.explanation import format_percent, total_title
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import merge_reports, report_name, save_reports
 from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
+from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.records import load_record
 from lms_desktop.i18n import _, ngettext
@@ -35,12 +38,14 @@ from lms_desktop.import_export.report import ImportRow, ImportStatus
 from lms_desktop.school import limits
 from lms_desktop.school.courses.courses import list_members
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.views.grade_changes.preview import (
     ChangesTable,
     confirm_edits,
     confirm_new_maximum,
     conflict_banner,
 )
+from lms_desktop.views.gradebook.terms import TermField
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
@@ -51,10 +56,15 @@ from lms_desktop.views.widgets.import_preview import ImportPreview
 
 
 class ManualColumnDialog(Dialog):
-    """Adds a manual column, or edits `item`."""
+    """Adds a manual column, or edits `item`. A new one is offered `term`."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, course: int, item: GradeItem | None = None
+        self,
+        parent: QWidget,
+        context: PageContext,
+        book: Gradebook,
+        item: GradeItem | None = None,
+        term: int | None = None,
     ) -> None:
         super().__init__(
             parent,
@@ -64,7 +74,7 @@ class ManualColumnDialog(Dialog):
             context.messages,
         )
         self._context = context
-        self._course = course
+        self._course = book.course.course
         self._item = item.id if item else None
         self._title = line_edit(
             "column_dialog.title", _("Title"), item.title if item else "", limits.MAX_TITLE_LENGTH
@@ -74,8 +84,14 @@ class ManualColumnDialog(Dialog):
         )
         hint = _("For work without a submission, such as an oral exam. Students can see the title.")
         self.add(form_field(_("&Title"), self._title, hint), form_field(_("&Points possible"), self._points))
+        self._term = None
+        if book.terms:
+            self._term = TermField("column_dialog.term", _("Term"), book, item)
+            if term is not None:
+                self._term.setCurrentIndex(self._term.findData(term))
+            self.add(form_field(_("T&erm"), self._term))
         self.on_submit = self._save
-        FormAutosave(self, context, f"{course}/{self._item}")
+        FormAutosave(self, context, f"{self._course}/{self._item}")
 
     async def _save(self) -> None:
         title = self._title.text().strip()
@@ -98,9 +114,19 @@ class ManualColumnDialog(Dialog):
                 lambda choice: [changes.set_maximum(item, points, scales[choice])],
             )
         column = replace(old, title=title, points=points)
-        await save_manual_column(
+        if item and (rule := await self._changed_rule(item)):
+            await confirm_edits(self, self._context, course, changes.set_rule(rule))
+        self._item = await save_manual_column(
             session, course=course, column=column, item=item, rescale=rescale is not False
         )
+        if rule := await self._changed_rule(self._item):
+            await save_item_rule(session, course, rule)
+
+    async def _changed_rule(self, item: int) -> GradeItemRule | None:
+        if self._term is None or not self._term.is_changed:
+            return None
+        scheme = await load_scheme(self._context.session, self._course)
+        return replace(scheme.rule_for(item), term=self._term.currentData())
 
 
 def _add_changes(dialog: Dialog, affected: Sequence[changes.GradeChange]) -> None:
@@ -131,7 +157,7 @@ async def confirm_delete_column(parent: QWidget, context: PageContext, course: i
 async def confirm_release_column(
     parent: QWidget, context: PageContext, course: int, item: GradeItem, conflicts: Sequence[str]
 ) -> None:
-    """Ask before releasing a manual column or the final overrides. `conflicts` names students to check."""
+    """Ask before releasing a manual column or a column of overrides. `conflicts` names students to check."""
 
     async def release() -> None:
         count, skipped = await release_manual_grades(context.session, course=course, item=item.id)
@@ -226,7 +252,7 @@ class GradeStatisticsDialog(Dialog):
         self.cancel_button.hide()
         self._book = book
         choice = DropDown("statistics.column", _("Column"))
-        choice.addItems([_("Course total"), *(column.title for column in book.items)])
+        choice.addItems([total_title(book), *(column.title for column in book.items)])
         self._summary = label(wrap=True)
         self._histogram = BarChart("statistics.histogram", _("Students by percentage"))
         self._scale = BarChart("statistics.scale", _("Students by grade"))
@@ -277,7 +303,9 @@ async def print_reports(page: Page, paths: list[Path]) -> None:
 class GradeReportsDialog(Dialog):
     """Writes a signed report for every student, with progress. Cancel stops it."""
 
-    def __init__(self, parent: Page, course: int, folder: Path, *, then_print: bool) -> None:
+    def __init__(
+        self, parent: Page, course: int, folder: Path, *, term: SchoolTerm | None, then_print: bool
+    ) -> None:
         context = parent.context
         super().__init__(
             parent,
@@ -288,6 +316,7 @@ class GradeReportsDialog(Dialog):
         )
         self._session = context.session
         self._course = course
+        self._term = term.id if term else None
         self._folder = folder
         self._saved: list[Path] = []
         if then_print:
@@ -297,6 +326,8 @@ class GradeReportsDialog(Dialog):
             "Earlier reports there are replaced."
         )
         self.add(label(text.format(folder=folder), wrap=True))
+        if term is not None:
+            self.add(label(_("They cover only {term}.").format(term=term.full_name), "strong", wrap=True))
         self._bar = add_progress_bar(self)
         self.on_submit = self._save
 
@@ -306,10 +337,12 @@ class GradeReportsDialog(Dialog):
 
     async def _save(self) -> None:
         self._bar.show()
-        book = await load_gradebook(self._session, course=self._course)
+        book = narrow_to_term(await load_gradebook(self._session, course=self._course), self._term)
         self._bar.setMaximum(len(book.lines))
         skipped = await save_reports(self._session, book, self._folder, self._bar.setValue)
-        self._saved = [self._folder / report_name(line) for line in book.lines if not line.unreadable]
+        self._saved = [
+            self._folder / report_name(line, book.period) for line in book.lines if not line.unreadable
+        ]
         count = len(self._saved)
         text = ngettext("{n} report saved", "{n} reports saved", count).format(n=count)
         if skipped:

@@ -23,9 +23,11 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.gradebook.terms import term_columns, term_name
 from lms_desktop.client.grading.grade_csv import UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
@@ -35,6 +37,7 @@ from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel
 from lms_desktop.views.widgets.theme import theme
 
 FIRST_ITEM_COLUMN = 1
+"""In a course without terms. Each term's total adds a column before it."""
 TOTAL_WIDTH = 104
 CELL_MARGIN = 3
 LOADING = "…"
@@ -130,12 +133,13 @@ class GradebookModel(RowsModel[GradebookLine]):
         self.book = book
         self.columns = (
             Column(
-                _("Total"),
+                _("Total") + ("\n" + _("Whole year") if book.terms else ""),
                 self._total_text,
                 strong=True,
                 tip=self._total_text,
                 key=lambda line: _sort_key(line.percent),
             ),
+            *(self._term_column(number, term) for number, term in enumerate(book.terms)),
             *(self._item_column(number, item) for number, item in enumerate(book.columns)),
             Column(
                 _("Read"),
@@ -157,6 +161,23 @@ class GradebookModel(RowsModel[GradebookLine]):
 
     def _total_text(self, line: GradebookLine) -> str:
         return format_total(self.book.scheme, line.percent) if line.total else LOADING
+
+    def _term_column(self, number: int, term: SchoolTerm) -> Column[GradebookLine]:
+        def text(line: GradebookLine) -> str:
+            return format_total(self.book.scheme, line.terms[number].percent) if line.terms else LOADING
+
+        return Column(
+            _("Total") + "\n" + term_name(self.book.terms, term),
+            text,
+            strong=True,
+            tip=text,
+            key=lambda line: _sort_key(line.terms[number].percent if line.terms else None),
+        )
+
+    @property
+    def first_item_column(self) -> int:
+        """The column that shows the first of `book.columns`."""
+        return FIRST_ITEM_COLUMN + len(self.book.terms)
 
     def _item_column(self, number: int, item: GradeItem) -> Column[GradebookLine]:
         def cell(line: GradebookLine) -> GradebookCell:
@@ -203,7 +224,7 @@ class GradebookModel(RowsModel[GradebookLine]):
 
     def item_number(self, index: Index) -> int | None:
         """Return the position in `book.columns` of a grade cell, or None for any other or unloaded cell."""
-        number = index.column() - FIRST_ITEM_COLUMN
+        number = index.column() - self.first_item_column
         return number if 0 <= number < len(self.row_at(index.row()).cells) else None
 
     def headerData(self, section: int, orientation: Qt.Orientation, role: int = _Role.DisplayRole) -> Any:
@@ -317,7 +338,9 @@ class _GradeDelegate(QStyledItemDelegate):
 
     def setEditorData(self, editor: Any, index: Index) -> None:
         if editor.before is None:  # Qt calls this again when the row reloads, which would discard typing
-            editor.before = self._model.row_at(index.row()).cells[index.column() - FIRST_ITEM_COLUMN]
+            editor.before = self._model.row_at(index.row()).cells[
+                index.column() - self._model.first_item_column
+            ]
             editor.setText(index.data(_EDIT_ROLE))
 
     def setModelData(self, editor: Any, model: Any, index: Index) -> None:
@@ -329,8 +352,10 @@ class GradeGrid(QTableView, PlaceKeeper):
     """Emits `open_requested` on Enter and `paste_requested(text)`.
 
     Emits `student_clicked(line)` on a click on a name, or on Alt+Enter in its row.
+    Emits `year_requested` when it undoes an entry in a column that `show_term` has hidden.
     """
 
+    year_requested = Signal()
     open_requested = Signal()
     student_clicked = Signal(object)
     paste_requested = Signal(str)
@@ -364,8 +389,10 @@ class GradeGrid(QTableView, PlaceKeeper):
             with QSignalBlocker(self.titles):  # The column may be gone, but the order stays.
                 self.titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
             self.rows.set_columns(book)
+            self._hide_columns(set())
             self.titles.fit_titles()
-            self.titles.resizeSection(0, TOTAL_WIDTH)
+            for section in range(self.rows.first_item_column):
+                self.titles.resizeSection(section, max(TOTAL_WIDTH, self.titles.sectionSize(section)))
         self.rows.book = book
         shown = {(line.student, line.name, line.username, line.former): line for line in self.rows.rows}
         lines = {(line.student, line.name, line.username, line.former): line for line in book.lines}
@@ -390,6 +417,24 @@ class GradeGrid(QTableView, PlaceKeeper):
             self.setCurrentIndex(self.rows.index(students.index(student), column))
         place.restore_view(self)
 
+    def show_term(self, term: int | None) -> None:
+        """Hide the totals and columns of everything but the term with this ID. None shows them all."""
+        book = self.rows.book
+        first = self.rows.first_item_column
+        hidden: set[int] = set()
+        for number, period in enumerate(book.terms):
+            if period.id == term:
+                shown = {FIRST_ITEM_COLUMN + number, *(first + own for own in term_columns(book, period))}
+                hidden = set(range(FIRST_ITEM_COLUMN, first + len(book.columns))) - shown
+        if self.currentIndex().column() in hidden:
+            self.commit_editor()
+            self.selectionModel().clear()
+        self._hide_columns(hidden)
+
+    def _hide_columns(self, hidden: set[int]) -> None:
+        for column in range(self.rows.columnCount()):
+            self.setColumnHidden(column, column in hidden)
+
     def _selected_cell(self) -> tuple[int, int] | None:
         """Return the student and item ID of the current cell, if it is a grade."""
         index = self.currentIndex()
@@ -402,7 +447,7 @@ class GradeGrid(QTableView, PlaceKeeper):
         items = [shown.id for shown in self.rows.book.columns]
         if student in students and item in items:
             self.setCurrentIndex(
-                self.rows.index(students.index(student), items.index(item) + FIRST_ITEM_COLUMN)
+                self.rows.index(students.index(student), items.index(item) + self.rows.first_item_column)
             )
 
     def commit_editor(self) -> None:
@@ -430,6 +475,8 @@ class GradeGrid(QTableView, PlaceKeeper):
         elif event.matches(QKeySequence.StandardKey.Undo):
             if inverse := self.rows.take_undo():
                 self._select_cell(inverse.student, inverse.item.id)
+                if self.isColumnHidden(self.currentIndex().column()):
+                    self.year_requested.emit()
                 self.viewport().update()
                 self.rows.edited.emit(inverse)
         elif event.matches(QKeySequence.StandardKey.Paste):

@@ -20,6 +20,7 @@ from lms_desktop.client.gradebook.editing import CellEdit, immediate_edits, pars
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
+from lms_desktop.client.gradebook.terms import describe_undecided, narrow_to_term
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
@@ -32,6 +33,7 @@ from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
 from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
+from lms_desktop.views.gradebook.terms import PeriodSelector
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import open_student
 from lms_desktop.views.widgets.common import (
@@ -68,7 +70,7 @@ _EXPORTS = {
 class GradebookPage(Page, PlaceKeeper):
     """The Gradebook tab of a course."""
 
-    reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
+    reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES | Changes.SCHOOL
     shortcut_help = (
         (N_("Enter"), N_("Grade the selected student. On a total, show its calculation")),
         (N_("F2"), N_("Edit the selected grade")),
@@ -98,6 +100,17 @@ class GradebookPage(Page, PlaceKeeper):
             QCheckBox(_("Include &drafts in totals")), "gradebook.drafts", _("Include drafts in totals")
         )
         self._drafts.toggled.connect(lambda _checked: self.refresh())
+        self._period = PeriodSelector("gradebook.term")
+        self._period.currentIndexChanged.connect(
+            lambda _index: self.table.show_term(self._period.currentData())
+        )
+        self.table.year_requested.connect(lambda: self._period.setCurrentIndex(0))
+        self._choose_terms = button(
+            _("C&hoose terms ..."),
+            "gradebook.choose_terms",
+            on_click=lambda: self._edit_scheme(at_terms=True),
+        )
+        self._undecided = Banner("", "accent", self._choose_terms)
         self._review = button(_("Review offers"), "gradebook.offers")
         self._offers = Banner("", "accent", self._review)
         self._empty = Card(
@@ -105,14 +118,17 @@ class GradebookPage(Page, PlaceKeeper):
         )
         self._create_actions()
         header = hbox(
+            self._period,
             pill(_("Draft"), "warning"),
             pill(_("Needs grading"), "accent"),
             self._status,
             FlowLayout(self._drafts, self._export_menu, self._more, self._release),
-            stretch=2,
+            stretch=3,
         )
         grid = vbox(self.table, self._empty)
-        self.set_content(wrap_layout(vbox(header, grid, self._offers, margins=(0, 8, 0, 12), stretch=1)))
+        self.set_content(
+            wrap_layout(vbox(header, grid, self._undecided, self._offers, margins=(0, 8, 0, 12), stretch=1))
+        )
 
     def _create_actions(self) -> None:
         start = partial(self.tasks.start, key="action")
@@ -193,6 +209,7 @@ class GradebookPage(Page, PlaceKeeper):
         self._loader = loader
         self._stale = {line.student for line in book.lines}
         self.table.show_book(book)
+        self._show_terms(book)
         self.table.rows.update_lines(first_screen)
         set_visible(self.table, bool(book.lines))
         set_visible(self._empty, not book.lines)
@@ -204,6 +221,12 @@ class GradebookPage(Page, PlaceKeeper):
             action.setVisible(course.is_staff and not course.archived)
         self._start_loading(loader)
         await self._load_offers()
+
+    def _show_terms(self, book: Gradebook) -> None:
+        self._period.show_terms(book)
+        self.table.show_term(self._period.currentData())
+        self._undecided.set_message(describe_undecided(book))
+        set_visible(self._choose_terms, book.course.is_staff and not book.course.archived)
 
     async def _load_offers(self) -> None:
         offers = await list_offers(self.session, course=self._course)
@@ -280,10 +303,11 @@ class GradebookPage(Page, PlaceKeeper):
         )
 
     async def _complete_book(self) -> Gradebook:
-        """Wait for every line, and return the gradebook in display order."""
+        """Wait for every line, and return the gradebook of the selected period in display order."""
         self._reload_lines(frozenset())  # retries after an error
         await self._complete.wait()
-        return replace(self.table.rows.book, lines=self.table.rows.rows)
+        book = replace(self.table.rows.book, lines=self.table.rows.rows)
+        return narrow_to_term(book, self._period.currentData())
 
     def _on_edit(self, edit: CellEdit, inverse: CellEdit | None = None) -> None:
         if immediate_edits([edit]):  # locking the window must not wait for its preview
@@ -370,14 +394,17 @@ class GradebookPage(Page, PlaceKeeper):
         )
         dialogs.PasteGradesDialog(self, self.context, self._course, edits).open()
 
-    def _edit_scheme(self) -> None:
-        SchemeDialog(self, self.context, self.table.rows.book).open()
+    def _edit_scheme(self, *, at_terms: bool = False) -> None:
+        SchemeDialog(self, self.context, self.table.rows.book, at_terms=at_terms).open()
 
     def _add_column(self) -> None:
-        dialogs.ManualColumnDialog(self, self.context, self._course).open()
+        dialogs.ManualColumnDialog(
+            self, self.context, self.table.rows.book, term=self._period.currentData()
+        ).open()
 
     async def _edit_column(self) -> None:
-        dialogs.ManualColumnDialog(self, self.context, self._course, self._require_item(manual=True)).open()
+        item = self._require_item(manual=True)
+        dialogs.ManualColumnDialog(self, self.context, self.table.rows.book, item).open()
 
     async def _delete_column(self) -> None:
         await dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
@@ -429,6 +456,8 @@ class GradebookPage(Page, PlaceKeeper):
 
     def _choose_export(self, layout: GradebookFormat) -> None:
         title = _("{title} gradebook").format(title=self.table.rows.book.title)
+        if self._period.currentData() is not None:
+            title = f"{title} - {self._period.currentText()}"
         name = portable_name(title, suffix=".xlsx" if layout is GradebookFormat.XLSX else ".csv")
         choose_save_path(
             self,
@@ -448,8 +477,9 @@ class GradebookPage(Page, PlaceKeeper):
     def save_reports(self, folder: Path, *, then_print: bool = False) -> None:
         """Offer to write every student's signed report into a subfolder named after the course."""
         book = self.table.rows.book
+        term = next((term for term in book.terms if term.id == self._period.currentData()), None)
         dialogs.GradeReportsDialog(
-            self, self._course, folder / portable_name(book.title), then_print=then_print
+            self, self._course, folder / portable_name(book.title), term=term, then_print=then_print
         ).open()
 
     def _open_cell(self) -> None:

@@ -37,6 +37,7 @@ from lms_desktop.client.gradebook.settings import (
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
 from lms_desktop.views.grade_changes.preview import confirm_edits
+from lms_desktop.views.gradebook.terms import SchemeTermsEditor
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import (
@@ -153,8 +154,10 @@ class CategoriesEditor(QWidget):
     def restore_input(self, text: str) -> None:
         """Restore the input from `input_text`."""
         weighted, inputs, rules = json.loads(text)
-        self._rules = {item: GradeItemRule(item) for item in self._items}
-        self._rules |= {rule[0]: GradeItemRule(*rule) for rule in rules}
+        terms = {item: rule.term for item, rule in self._rules.items()}  # which another tab edits
+        self._rules = {item: GradeItemRule(item, term=term) for item, term in terms.items()}
+        for item, category, extra_credit in rules:
+            self._rules[item] = GradeItemRule(item, category, extra_credit, terms.get(item))
         self._set_inputs(inputs)
         self.weighted.setChecked(weighted)
 
@@ -298,9 +301,11 @@ class LateDaysEditor(QWidget):
 
 
 class SchemeDialog(Dialog):
-    """Edits categories, the rules for late and missing work, and the grading scale."""
+    """Edits categories, the rules for late and missing work, the grading scale and the use of terms."""
 
-    def __init__(self, parent: QWidget, context: PageContext, book: Gradebook) -> None:
+    def __init__(
+        self, parent: QWidget, context: PageContext, book: Gradebook, *, at_terms: bool = False
+    ) -> None:
         super().__init__(
             parent, "scheme", _("Grading scheme"), _("&Save"), context.messages, risk="visible", width=720
         )
@@ -352,6 +357,12 @@ class SchemeDialog(Dialog):
             ),
             hbox(menu_button("scheme.presets", _("&Presets"), presets), None),
         )
+        self._terms = None
+        if book.terms or scheme.weighted_by_term:
+            self._terms = SchemeTermsEditor(book)
+            self._add_tab(_("Terms"), self._terms)
+            if at_terms:
+                self._tabs.setCurrentIndex(self._tabs.count() - 1)
         self.add(self._tabs, label(_("Students can see the scheme. Saving updates their totals."), "small"))
         self.on_submit = self._save
         FormAutosave(self, context, str(book.course.course))
@@ -373,6 +384,8 @@ class SchemeDialog(Dialog):
             missing_as_zero=self._missing.isChecked(),
             scale=parse_scale(self._scale.toPlainText()),
         )
+        if self._terms is not None:
+            scheme = self._terms.apply_to(scheme)
         check_scheme(scheme)
         await confirm_edits(self, self._context, self._book.course.course, changes.set_scheme(scheme))
         await save_scheme(

@@ -8,6 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QCheckBox, QLabel, QLineEdit, QWidget
 
 from lms_desktop import __version__
+from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices
 from lms_desktop.client.people.appearance import save_appearance
@@ -16,6 +17,7 @@ from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _, available_languages
 from lms_desktop.school import limits
+from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.outcomes import Changes
@@ -28,6 +30,7 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.shell.appearance import apply_appearance
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
+from lms_desktop.views.shell.terms_dialog import TermsDialog
 from lms_desktop.views.tutor.safety import SafetyCard
 from lms_desktop.views.widgets.common import (
     Card,
@@ -145,6 +148,7 @@ class SettingsPage(Page):
                         hbox(self.pin, None),
                         gap=12,
                     ),
+                    *self._build_terms_cards(),
                     *self._build_access_cards(),
                     Card(
                         label(_("Notifications"), "section"),
@@ -177,6 +181,21 @@ class SettingsPage(Page):
                 None,
             )
         )
+
+    def _build_terms_cards(self) -> list[Card]:
+        if self.session.person.role is not Role.ADMINISTRATOR or not self.session.supports(TermsSave):
+            return []
+        text = _("Gradebooks and report cards have a total for each term.")
+        edit = button(
+            _("&Define terms ..."),
+            "settings.terms",
+            icon_name="calendar",
+            on_click=lambda: self.tasks.start(self._edit_terms(), key="terms"),
+        )
+        return [Card(label(_("Terms"), "section"), label(text, "small", wrap=True), hbox(edit, None))]
+
+    async def _edit_terms(self) -> None:
+        TermsDialog(self, self.context, await load_terms(self.session, deleted=True)).open()
 
     def _build_access_cards(self) -> list[Card]:
         context = self.context

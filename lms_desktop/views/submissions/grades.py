@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
-from lms_desktop.client.gradebook.explanation import format_total
+from lms_desktop.client.gradebook.explanation import format_total, summarize_term_totals
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
@@ -107,15 +107,16 @@ class GradesPage(Page):
             list_row(
                 f"grades.total.{number}",
                 book.title,
+                terms,
                 trailing=(label(total, "strong"),),
-                accessible_name=f"{book.title}, {total}",
+                accessible_name=", ".join(filter(None, (book.title, total, terms))),
                 on_click=partial(
                     self.context.navigate, Route("course_grades", book.course.course, book.title)
                 ),
             )
             for number, book in enumerate(books)
-            for total in (
-                format_total(book.scheme, line.percent)
+            for total, terms in (
+                (format_total(book.scheme, line.percent), summarize_term_totals(book, line))
                 for line in book.lines
                 if line.percent is not None or line.unreadable or not line.former
             )

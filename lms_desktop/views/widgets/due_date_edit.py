@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import datetime, timedelta
+from datetime import date, datetime, timedelta
 
 from PySide6.QtCore import QDate, QDateTime, QLocale, Qt, QTime, QTimeZone
 from PySide6.QtGui import QTextCharFormat
-from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateTimeEdit, QToolButton, QWidget
+from PySide6.QtWidgets import QCalendarWidget, QCheckBox, QDateEdit, QDateTimeEdit, QToolButton, QWidget
 
 from lms_desktop.client.courses.submission_list import SubmissionList, describe_due_date_change
 from lms_desktop.client.errors import InvalidInputError
@@ -54,9 +54,9 @@ class DueDateEdit(QDateTimeEdit):
         return moment.replace(hour=17, minute=0)
 
     def _local_time(self) -> datetime:
-        date = self.date()
+        day = self.date()
         time = self.time()
-        return datetime(date.year(), date.month(), date.day(), time.hour(), time.minute())
+        return datetime(day.year(), day.month(), day.day(), time.hour(), time.minute())
 
     def is_past(self) -> bool:
         """Return whether the selected minute is over. For display only, never for enforcement."""
@@ -104,6 +104,22 @@ class OptionalDueDateEdit(DueDateEdit):
 
     def timestamp(self) -> int:
         return deadlines.NO_DUE_DATE if self.no_date.isChecked() else super().timestamp()
+
+
+class DayEdit(QDateEdit):
+    """A field for a day without a time. `zone` decides on which day its calendar's weeks start."""
+
+    def __init__(self, object_name: str, accessible_name: str, zone: str, day: date) -> None:
+        super().__init__(QDate(day.year, day.month, day.day))
+        named(self, object_name, accessible_name)
+        self.setDisplayFormat(_("ddd d MMM yyyy"))
+        self.setCalendarPopup(True)
+        _style_calendar(self.calendarWidget(), zone)
+
+    def day(self) -> date:
+        """Return the value."""
+        value = self.date()
+        return date(value.year(), value.month(), value.day())
 
 
 def first_day_of_week(zone: str) -> Qt.DayOfWeek:

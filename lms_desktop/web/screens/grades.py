@@ -6,13 +6,18 @@ from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.explanation import (
     explain_items,
     explain_scheme,
     explain_total,
+    format_term_totals,
     format_total,
+    summarize_term_totals,
+    total_title,
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.terms import narrow_to_term
 from lms_desktop.client.grading import own_grades
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.grading.rubric_text import (
@@ -29,6 +34,7 @@ from lms_desktop.web.elements import (
     banner,
     card,
     course_class,
+    disclosure,
     empty,
     facts,
     h,
@@ -76,7 +82,9 @@ async def totals(app: App) -> Element | None:
         colour = course_class(course.course, course.content.colour)
         for line in book.lines:
             total = h("strong", format_total(book.scheme, line.percent))
-            entries.append(row(book.title, "", href, "grades", total, colour=colour))
+            entries.append(
+                row(book.title, summarize_term_totals(book, line), href, "grades", total, colour=colour)
+            )
     return rows(_("Course totals"), entries)
 
 
@@ -85,18 +93,31 @@ async def show_course(app: App, course: int) -> Element:
     if not book.lines:
         raise not_found_error()
     line = book.lines[0]
-    entries = []
-    for item, category, score, note in explain_items(book, line):
-        href = link("grade", item.assignment.assignment) if item.assignment else ""
-        entries.append(row(item.title, joined(category, note), href, "assignment", h("strong", score)))
+    terms = [
+        _term_details(narrow_to_term(book, term.id), _("{term}: {total}").format(term=name, total=total))
+        for term, (name, total) in zip(book.terms, format_term_totals(book, line), strict=True)
+    ]
     total = card(
-        _("Course total"),
+        total_title(book),
         h("p.score", format_total(book.scheme, line.percent)),
         facts(explain_total(book, line)),
         h("p.muted", explain_scheme(book.scheme)),
     )
-    content = h("div.columns", total, rows("", entries))
-    return screen(_("Grades"), content, subtitle=book.title, back=link("grades"))
+    content = h("div.columns", total, _item_rows(book))
+    by_term = card(_("Terms"), terms) if terms else None
+    return screen(_("Grades"), content, by_term, subtitle=book.title, back=link("grades"))
+
+
+def _term_details(book: Gradebook, summary: str) -> Element:
+    return disclosure(summary, facts(explain_total(book, book.lines[0])), _item_rows(book))
+
+
+def _item_rows(book: Gradebook) -> Element | None:
+    entries = []
+    for item, category, score, note in explain_items(book, book.lines[0]):
+        href = link("grade", item.assignment.assignment) if item.assignment else ""
+        entries.append(row(item.title, joined(category, note), href, "assignment", h("strong", score)))
+    return rows("", entries)
 
 
 def grade_card(grade: ReleasedGrade, zone: str) -> Element:

@@ -299,7 +299,7 @@ def test_add_instructor_and_copy_course(omar: Actor, open_app) -> None:
     omar.wait_until_closed("staff_dialog")
     omar.wait_until(lambda: "Ines Dahl" in omar.page.details.instructors)
 
-    trigger_menu_item(omar, "course.more", "Copy to a new term")
+    trigger_menu_item(omar, "course.more", "Copy course")
     wait_for_loaded_dialog(omar, "copy_dialog")
     preview = omar.find("copy_dialog.assignments")
     (row,) = preview.rows.rows

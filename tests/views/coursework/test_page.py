@@ -401,7 +401,7 @@ def test_a_course_copy_names_everything_that_it_left_out(omar: Actor, monkeypatc
     details = omar.run(load_course_details(omar.window.session, course=course))
     monkeypatch.setattr(Copier, "add_item", lack_files)
     omar.window.shell.navigate(Route("course", course))
-    trigger_menu_item(omar, "course.more", "Copy to a new term")
+    trigger_menu_item(omar, "course.more", "Copy course")
     omar.press("copy_dialog.ok")
     omar.press("toast.details")
     report = omar.find("toast.details_text").toPlainText()

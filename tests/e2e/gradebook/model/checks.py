@@ -16,11 +16,12 @@ from lms_desktop.client.gradebook.explanation import explain_items
 from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
+from lms_desktop.client.gradebook.terms import period_results
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.trust.grade_reports import GradeReport
-from tests.e2e.gradebook.model.oracle import Course, View
+from tests.e2e.gradebook.model.oracle import NO_TERM, Course, View
 
 
 def _number(text: str) -> int | None:
@@ -35,7 +36,13 @@ def _ratio(text: str) -> tuple[int, int] | None:
 
 
 def _view(book: Gradebook, line: GradebookLine) -> View:
-    return View({row.item.title: _ratio(row.score) for row in explain_items(book, line)}, line.percent)
+    grades = {row.item.title: _ratio(row.score) for row in explain_items(book, line)}
+    terms = {term.name: period_results(book, term.id)[line.student].percent for term in book.terms}
+    return View(grades, line.percent, _present(terms))
+
+
+def _present(totals: Mapping[str, int | None]) -> dict[str, int]:
+    return {name: total for name, total in totals.items() if total is not None}
 
 
 def _expect(what: str, actual: object, predicted: object) -> None:
@@ -47,6 +54,12 @@ async def check_gradebook(staff: Session, course: int, model: Course) -> Gradebo
     for drafts, students in ((True, model.students), (False, model.students | model.former)):
         book = await load_gradebook(staff, course=course, include_drafts=drafts, former=not drafts)
         _expect("students", {line.username for line in book.lines}, students)
+        undecided = {
+            title
+            for title, item in model.items.items()
+            if model.terms and item.category is not None and item.term != NO_TERM and not model.term_of(item)
+        }
+        _expect("items without a term", {item.title for item in book.items_without_term}, undecided)
         for line in book.lines:
             predicted = model.view(line.username, drafts=drafts)
             _expect(f"gradebook of {line.username}, {drafts=}", _view(book, line), predicted)
@@ -93,6 +106,8 @@ async def check_documents(
         await export(GradebookFormat.MOODLE, "Username"),
     )
     _expect("exported total", _number(own["percent"]), predicted.total)
+    terms = _present({term.name: _number(own[f"{term.name} percent"]) for term in book.terms})
+    _expect("exported term totals", terms, predicted.terms)
     for title, grade in predicted.grades.items():
         _expect(f"exported {title}", _number(moodle[title]), grade and grade[0])
     pdf = await create_report(staff, book, line)
@@ -103,7 +118,7 @@ async def check_documents(
         for title, score in re.findall(r"(\w+)\s+(\S+ / \S+)", page)
         if title in predicted.grades
     }
-    _expect("signed report", View(printed, _number(dict(report.summary)["Total"])), predicted)
+    _expect("signed report", View(printed, _number(dict(report.summary)["Total"]), terms), predicted)
 
 
 def check_preview(
@@ -113,10 +128,19 @@ def check_preview(
     for name, number in students.items():
         old = before.view(name)
         grades, total = dict(old.grades), old.total
-        for change in (change for change in preview if change.student == number):
+        terms: dict[str, int | None] = dict(old.terms)
+        own = [change for change in preview if change.student == number]
+        for change in own:
             _expect(f"total before {change}", _number(change.total_before), old.total)
             total = _number(change.total_after)
-            if change.title:
+            if change.title in before.terms:
+                _expect(f"term total before {change}", _number(change.before), old.terms.get(change.title))
+                terms[change.title] = _number(change.after)
+            elif change.title and not change.title.endswith(" override"):
                 _expect(f"grade before {change}", _ratio(change.before), old.grades[change.title])
                 grades[change.title] = _ratio(change.after)
-        _expect(f"preview for {name}", View(grades, total), after.view(name))
+        new = after.view(name)
+        lists_terms = all(change.title in ("", *before.terms) for change in own)
+        _expect(
+            f"preview for {name}", View(grades, total, _present(terms) if lists_terms else new.terms), new
+        )

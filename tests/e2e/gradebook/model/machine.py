@@ -23,11 +23,13 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.grading_scheme import (
+    NO_TERM,
     GradeCategory,
     GradeItemRule,
     GradingScheme,
     Holiday,
     LatePolicy,
+    TermWeight,
 )
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
@@ -48,7 +50,8 @@ from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.courses.plan import load_plan
-from lms_desktop.client.courses.scheme import load_scheme
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
+from lms_desktop.client.courses.terms import load_terms, save_terms
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook import changes, editing, grade_transfers, settings
@@ -71,6 +74,7 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, get_assignment
 from lms_desktop.school.deadlines import HOUR, from_local
 from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.gradebook.model import checks, oracle
@@ -92,6 +96,14 @@ ITEMS = {
     "report": oracle.Item(1000, due=2, category=0, levels=(1000, 600, 0)),
     "oral": oracle.Item(1000, due=oracle.NEVER, category=1),
 }
+TERM_IDS = {"T1": 901, "T2": 902, "T3": 903}
+CHOSEN_TERMS: dict[str | None, int | None] = {None: None, oracle.NO_TERM: NO_TERM}
+CHOSEN_TERMS.update(TERM_IDS.items())
+CALENDARS: list[oracle.Terms] = [
+    {"T1": (-9, 0), "T2": (1, 2), "T3": (4, 400)},
+    {"T1": (-9, 1), "T2": (3, 4), "T3": (5, 400)},
+    {"T1": (-9, 2), "T3": (3, 400)},
+]
 
 
 def titles(*allowed: str) -> st.SearchStrategy[str]:
@@ -161,13 +173,26 @@ class SchoolYear(RuleBasedStateMachine):
     def teardown(self) -> None:
         self._cleanup.close()
 
-    @initialize(scheme=SCHEMES, answers=ANSWERS, percent=PERCENTS, days=st.sampled_from([1, 0]))
+    @initialize(
+        scheme=SCHEMES,
+        answers=ANSWERS,
+        percent=PERCENTS,
+        days=st.sampled_from([1, 0]),
+        terms=st.sampled_from([CALENDARS[0], None]),
+    )
     def start(
-        self, scheme: oracle.Scheme, answers: str | None = None, percent: int | None = None, days: int = 0
+        self,
+        scheme: oracle.Scheme,
+        answers: str | None = None,
+        percent: int | None = None,
+        days: int = 0,
+        terms: oracle.Terms | None = None,
     ) -> None:
         """Create a course. Mia may begin with released grades, so that short runs have something to break."""
         self.wait(0)
         self.run(self._create_course(scheme))
+        if terms:
+            self.define_terms(terms)
         if answers is not None:
             self.take_quiz("mia", answers, release=True)
         if percent is not None:
@@ -645,10 +670,65 @@ class SchoolYear(RuleBasedStateMachine):
         course = self._course_of(student)
         model = deepcopy(course.model)
         model.scheme, model.items[title].category = scheme, category
+        await self._save_scheme(course, model)
+
+    async def _save_scheme(self, course: Course, model: oracle.Course) -> None:
         new = _grading_scheme(model, course.stable_ids)
         async with self._previewed(course, changes.set_scheme(new)):
             await settings.save_scheme(self.staff, course=course.id, scheme=new, replaces=None)
             course.model = model
+
+    # Terms
+
+    @rule(terms=st.sampled_from(CALENDARS))
+    @blocking
+    async def define_terms(self, terms: oracle.Terms) -> None:
+        """Add, move or restore these terms, and delete the others."""
+        loaded = await load_terms(self.room.admin, deleted=True)
+        edited = [replace(term, deleted=True) for term in loaded if term.name not in terms]
+        start = FIRST_DAY.toordinal()
+        for name, (first, last) in terms.items():
+            edited.append(SchoolTerm(TERM_IDS[name], "Year", name, start + first, start + last))
+        await save_terms(self.room.admin, edited, loaded=loaded)
+        for course in self.courses:
+            course.model.terms = terms
+            self._touched.add(course.id)
+
+    @rule(student=STUDENTS, title=TITLES, term=st.sampled_from([*TERM_IDS, oracle.NO_TERM, None]))
+    @blocking
+    async def choose_term(self, student: str, title: str, term: str | None) -> None:
+        course, item = self._find(student, title)
+        if not course.model.terms or term not in (None, oracle.NO_TERM, *course.model.terms):
+            return
+        chosen = GradeItemRule(course.stable_ids[title], item.category, term=CHOSEN_TERMS[term])
+        async with self._previewed(course, changes.set_rule(chosen)):
+            await save_item_rule(self.staff, course.id, chosen)
+            item.term = term
+
+    @rule(student=STUDENTS, weights=st.sampled_from([(20, 30, 50), (0, 10, 10), None]))
+    @blocking
+    async def weight_terms(self, student: str, weights: tuple[int, int, int] | None) -> None:
+        course = self._course_of(student)
+        if course.model.terms:
+            model = deepcopy(course.model)
+            model.term_weights = None if weights is None else dict(zip(TERM_IDS, weights, strict=True))
+            await self._save_scheme(course, model)
+
+    @rule(student=STUDENTS, term=st.sampled_from(list(TERM_IDS)), percent=st.sampled_from([55, 0, None]))
+    @blocking
+    async def override_term(self, student: str, term: str, percent: int | None) -> None:
+        course = self._course_of(student)
+        if term not in course.model.terms:
+            return
+        book = await load_gradebook(self.staff, course=course.id, student=self.ids[student])
+        column = [column.id for column in book.columns].index(TERM_IDS[term])
+        edit = editing.parse_edit(book, book.lines[0], column, "" if percent is None else str(percent))
+        assert await editing.save_edits(self.staff, course=course.id, edits=[edit]) == []
+        async with self._previewed(course, changes.release_drafts(TERM_IDS[term], [self.ids[student]])):
+            await editing.release_manual_grades(self.staff, course=course.id, item=TERM_IDS[term])
+            course.model.term_overrides.pop((term, student), None)
+            if percent is not None:
+                course.model.term_overrides[term, student] = 100 * percent
 
     # Classes
 
@@ -693,7 +773,7 @@ class SchoolYear(RuleBasedStateMachine):
             self._touched.add(source.id)
             (offer,) = await grade_transfers.list_offers(self.staff)
             transfer = await grade_transfers.open_offer(self.staff, offer)
-            mapping = {source.items[title]: course.items[title] for title in offered}
+            mapping = {source.stable_ids[title]: course.stable_ids[title] for title in offered}
             async with self._previewed(course, *grade_transfers.transfer_edits(transfer, mapping)):
                 await grade_transfers.accept_offer(self.staff, transfer, mapping)
                 for title, share in offered.items():
@@ -912,7 +992,10 @@ def _grading_scheme(model: oracle.Course, ids: dict[str, int]) -> GradingScheme:
     return GradingScheme(
         tuple(map(GradeCategory, ("Homework", "Tests"), weights, scheme.drops)),
         scheme.weights is not None,
-        tuple(GradeItemRule(ids[title], item.category) for title, item in model.items.items()),
+        tuple(
+            GradeItemRule(ids[title], item.category, term=CHOSEN_TERMS[item.term])
+            for title, item in model.items.items()
+        ),
         LatePolicy(
             100 * scheme.late_per_day,
             100 * scheme.late_limit,
@@ -922,4 +1005,8 @@ def _grading_scheme(model: oracle.Course, ids: dict[str, int]) -> GradingScheme:
             holidays=tuple(Holiday(day, day) for day in holidays),
         ),
         scheme.missing_as_zero,
+        weighted_by_term=model.term_weights is not None,
+        term_weights=tuple(
+            TermWeight(TERM_IDS[name], 100 * weight) for name, weight in (model.term_weights or {}).items()
+        ),
     )

@@ -24,6 +24,9 @@ DUE_MINUTE = 20 * 60
 CLOCK_CHANGE_DAY = 3
 OVERTIME = Fraction(40, MINUTES_PER_DAY)
 """Added to the day of a quiz attempt that staff allowed to run past 20:00."""
+NO_TERM = "none"
+Terms = dict[str, tuple[int, int]]
+"""The first and last day of each term, by name."""
 
 
 def round_half_up(value: Fraction | int) -> int:
@@ -140,6 +143,8 @@ class Item:
     withdrawn: bool = False
     latest_counts: bool = False
     selected_only: bool = False
+    term: str | None = None
+    """What staff chose: a term's name or `NO_TERM`."""
     expects_work: bool = True
     factor: Fraction = Fraction(1)
     """What a point of its rubric or questions is worth."""
@@ -227,10 +232,11 @@ class Item:
 
 
 class View(NamedTuple):
-    """What a student sees: (points that count, maximum) by title, and the total."""
+    """What a student sees: (points that count, maximum) by title, the total, and any term totals."""
 
     grades: dict[str, tuple[int, int] | None]
     total: int | None
+    terms: dict[str, int]
 
 
 @dataclass
@@ -242,6 +248,35 @@ class Course:
     students: set[str]
     attendance: list[set[str]] = field(default_factory=list)
     former: set[str] = field(default_factory=set)
+    terms: Terms = field(default_factory=dict)
+    term_weights: dict[str, int] | None = None
+    """Set if the year is a weighted mean of the terms."""
+    term_overrides: dict[tuple[str, str], int] = field(default_factory=dict)
+    """Released percentages by (term, student)."""
+
+    def term_on(self, day: int) -> str | None:
+        return next((name for name, (first, last) in self.terms.items() if first <= day <= last), None)
+
+    def term_of(self, item: Item) -> str | None:
+        if item.term is None:
+            return self.term_on(item.due)
+        return item.term if item.term in self.terms else None
+
+    def _shifted(self, term: str | None, days: int) -> str | None:
+        if term in self.terms:
+            return self.term_on(sum(self.terms[term]) // 2 + days)
+        return NO_TERM if term == NO_TERM else None
+
+    def _shifted_weights(self, days: int) -> dict[str, int] | None:
+        if self.term_weights is None:
+            return None
+        moved = [
+            (self._shifted(name, days), weight)
+            for name, weight in self.term_weights.items()
+            if name in self.terms
+        ]
+        weights = {name: weight for name, weight in moved if name}
+        return weights if len(weights) == len(moved) else {}
 
     def copy(self, days: int, bank_key: str) -> "Course":
         """Return a copy that is due `days` later. Its quiz is built from the bank, to its maximum."""
@@ -250,12 +285,16 @@ class Course:
             for title, item in self.items.items()
         }
         for item in items.values():
+            item.term = self._shifted(item.term, days)
             item.opens = None if item.opens is None else item.opens + days
             item.closes = None if item.closes is None else item.closes + days
             if item.key:
                 item.key, item.factor = bank_key, Fraction(item.points, sum(QUESTION_POINTS))
         scheme = self.scheme._replace(school_clock=True, excuses_granted_time=True)
-        return Course(scheme, items, set(), [set()] * len(self.attendance))
+        attendance: list[set[str]] = [set()] * len(self.attendance)
+        return Course(
+            scheme, items, set(), attendance, terms=self.terms, term_weights=self._shifted_weights(days)
+        )
 
     def enrol(self, student: str) -> None:
         """Work for selected students is not assigned to newcomers."""
@@ -281,7 +320,7 @@ class Course:
         """
         shares: dict[str, Fraction | None] = {}
         for title, item in self.items.items():
-            work, points = item.work[student], self.counted(item, student)
+            work, points = item.work[student], self._in_year(item, student, drafts=False)
             if work.exempt:
                 shares[title] = None
             elif points is None or not (work.released or zeros):
@@ -293,9 +332,15 @@ class Course:
     def view(self, student: str, *, drafts: bool = False) -> View:
         grades = {}
         for title, item in self.items.items():
-            points = self.counted(item, student, drafts=drafts)
+            points = self._in_year(item, student, drafts=drafts)
             grades[title] = None if points is None else (points, item.points)
-        return View(grades, self.total(student, drafts=drafts))
+        return View(grades, self.total(student, drafts=drafts), self.term_totals(student, drafts=drafts))
+
+    def _in_year(self, item: Item, student: str, *, drafts: bool) -> int | None:
+        """Missing work that a weighted year leaves out gets no zero, like that in no category."""
+        if self.term_weights is not None and not self.term_weights.get(self.term_of(item) or ""):
+            item = replace(item, category=None)
+        return self.counted(item, student, drafts=drafts)
 
     def counted(self, item: Item, student: str, *, drafts: bool = False) -> int | None:
         """Return an item's points after the late deduction, or None if it has none."""
@@ -315,12 +360,32 @@ class Course:
         return max(0, *(round_half_up(points) - deduction(day) for points, day in grade))
 
     def total(self, student: str, *, drafts: bool = False) -> int | None:
+        if self.term_weights is None:
+            return self._best_total(list(self.items.values()), student, drafts=drafts)
+        totals = self.term_totals(student, drafts=drafts)
+        weights = {name: self.term_weights.get(name, 0) for name in totals}
+        if not any(weights.values()):
+            return None
+        return round_half_up(
+            Fraction(sum(totals[name] * weights[name] for name in totals), sum(weights.values()))
+        )
+
+    def term_totals(self, student: str, *, drafts: bool = False) -> dict[str, int]:
+        totals = {}
+        for name in self.terms:
+            items = [item for item in self.items.values() if self.term_of(item) == name]
+            total = self.term_overrides.get((name, student), self._best_total(items, student, drafts=drafts))
+            if total is not None:
+                totals[name] = total
+        return totals
+
+    def _best_total(self, items: list[Item], student: str, *, drafts: bool) -> int | None:
         """Return the best total over every way to drop grades, or None if nothing counts."""
         choices = []
         for category, drop in enumerate(self.scheme.drops):
             scores = [
                 (points, item.points)
-                for item in self.items.values()
+                for item in items
                 if item.category == category
                 and (points := self.counted(item, student, drafts=drafts)) is not None
             ]

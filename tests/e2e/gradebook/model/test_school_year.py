@@ -15,8 +15,8 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people import people
 from lms_desktop.demo.nodes import create_demo_nodes
-from tests.e2e.gradebook.model.machine import SchoolYear
-from tests.e2e.gradebook.model.oracle import Scheme
+from tests.e2e.gradebook.model.machine import CALENDARS, SchoolYear
+from tests.e2e.gradebook.model.oracle import NO_TERM, Scheme
 from tests.e2e.lab import sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.machines.test_restore import back_up
@@ -115,8 +115,33 @@ def test_nothing_to_submit_is_never_missing_or_late_and_keeps_earlier_work(state
     state.check()
 
 
+def test_terms_follow_due_dates_choices_copies_and_changes_of_the_calendar(state: SchoolYear) -> None:
+    state.start(Scheme(drops=(1, 0)), percent=90)
+    state.grade("mia", "oral", 33, release=True)
+    steps: tuple[Callable[[], object], ...] = (
+        lambda: state.define_terms(CALENDARS[0]),
+        lambda: state.choose_term("mia", "quiz", "T2"),
+        lambda: state.replace_questions("mia", "bb", scheduled=False),
+        lambda: state.extend("yusuf", "essay", 2),
+        lambda: state.wait(3),
+        lambda: state.weight_terms("mia", (20, 30, 50)),
+        lambda: state.choose_term("mia", "oral", "T2"),
+        lambda: state.override_term("mia", "T1", 55),
+        lambda: state.define_terms(CALENDARS[2]),
+        lambda: state.define_terms(CALENDARS[1]),
+        lambda: state.choose_term("mia", "report", NO_TERM),
+        lambda: state.copy_course("mia", shift=True),
+        lambda: state.transfer_grades("mia"),
+        lambda: state.weight_terms("mia", (0, 10, 10)),
+    )
+    for step in steps:
+        step()
+        state.check()
+
+
 def play_first_term(state: SchoolYear) -> None:
-    state.start(Scheme(), answers="ba", percent=90)
+    state.start(Scheme(), answers="ba", percent=90, terms=CALENDARS[0])
+    state.override_term("yusuf", "T2", 55)
     state.grade("yusuf", "oral", 33, release=True)
     state.grade_with_rubric("yusuf", level=1, penalty=True, release=True)
     state.submit_overnight("mia", "essay")

@@ -1,0 +1,23 @@
+"""A school year of three terms."""
+
+from datetime import date, timedelta
+
+from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.session import Session
+from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.gradebook.terms import SchoolTerm
+
+
+def three_terms(today: date) -> list[SchoolTerm]:
+    """Return Autumn, Spring and Summer, of 100 days each. `today` is the middle of Autumn."""
+    return [
+        new_term("This year", name, today + timedelta(days=start), today + timedelta(days=start + 99))
+        for name, start in (("Autumn", -50), ("Spring", 50), ("Summer", 150))
+    ]
+
+
+async def define_terms(admin: Session) -> list[SchoolTerm]:
+    """Save `three_terms` around the school's present day."""
+    terms = three_terms(to_local(await admin.now_ms(), admin.zone).date())
+    await save_terms(admin, terms)
+    return terms

@@ -1,0 +1,146 @@
+"""Terms in real windows: an administrator defines them, and a teacher and a student use them."""
+
+from pathlib import Path
+
+from PySide6.QtGui import QGuiApplication
+
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import sign_in
+from tests.support.terms import define_terms
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.gradebook.test_gradebook import enter, mia
+
+
+def open_gradebook(actor: Actor) -> int:
+    courses = actor.run(list_courses(actor.window.session))
+    course = next(row.course for row in courses if row.content.code.endswith("-1"))
+    actor.window.shell.navigate(Route("gradebook", course))
+    actor.settle()
+    return course
+
+
+def shown(actor: Actor) -> dict[str, int]:
+    """Return the grid's visible columns by heading."""
+    table = actor.page.table
+    return {
+        column.title.replace("\n", " / "): number
+        for number, column in enumerate(table.rows.columns)
+        if not table.isColumnHidden(number)
+    }
+
+
+def select(actor: Actor, heading: str) -> str:
+    """Select Mia's cell in a column, and return its text."""
+    table = actor.page.table
+    table.setFocus()
+    table.setCurrentIndex(table.rows.index(table.rows.rows.index(mia(actor)), shown(actor)[heading]))
+    return str(table.currentIndex().data())
+
+
+def choose(actor: Actor, name: str, text: str) -> None:
+    box = actor.find(name)
+    assert box.findText(text) >= 0
+    box.setCurrentText(text)
+
+
+def test_administrator_defines_repeats_deletes_and_restores_terms(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.window.shell.navigate(Route("settings"))
+
+    def save() -> dict[int, str]:
+        ines.press("terms.ok")
+        ines.wait_until_closed("terms")
+        return {term.id: term.name for term in ines.run(load_terms(ines.window.session))}
+
+    ines.press("settings.terms")
+    for _term in range(2):
+        ines.press("terms.add")
+    start = ines.find("terms.1.first")
+    start.setDate(start.date().addDays(-1))
+    ines.press("terms.ok")
+    ines.wait_for_text("A term must end before the next one starts.")
+    start.setDate(start.date().addDays(1))
+    ines.press("terms.next_year")
+    assert ines.find("terms.3.first").date() == ines.find("terms.1.first").date().addDays(364)
+    assert find_label_problems(ines.dialog("terms")) == []
+    terms = save()
+    assert list(terms.values()) == ["Term 1", "Term 2", "Term 1", "Term 2"]
+    first, second, *_next_year = terms
+
+    ines.press("settings.terms")
+    ines.type("terms.0.name", "Autumn")
+    ines.press("terms.1.remove")
+    ines.dialog("terms").close()
+    ines.wait_until_closed("terms")
+    ines.press("settings.terms")
+    ines.wait_for_text("Your unsaved changes were restored.")
+    assert terms.keys() - save().keys() == {second}
+
+    ines.press("settings.terms")
+    ines.choose_menu_item("terms.restore", "terms.restore.1")
+    assert save() == terms | {first: "Autumn"}
+
+
+def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
+    open_app, tmp_path: Path
+) -> None:
+    omar = open_app("A").sign_in("omar")
+    course = open_gradebook(omar)
+    assert "term" not in omar.visible_text().lower()
+    assert not omar.page._period.isVisible()
+    autumn, spring, summer = omar.run(define_terms(omar.run(sign_in(omar.school, "ines"))))
+    omar.wait_for_text("not in any term")
+    omar.wait_until(lambda: mia(omar).terms)
+    assert [select(omar, f"Total / {name}") for name in ("Whole year", "Autumn", "Spring")] == [
+        "88% (B)",
+        "90% (A)",
+        "–",
+    ]
+
+    undecided = omar.page.table.rows.book.items_without_term
+    omar.press("gradebook.choose_terms")
+    for item in undecided:
+        choose(omar, f"scheme.term.{item.id}", "Spring" if item.title == "Participation" else "No term")
+    omar.find("scheme.by_term").click()
+    for term, weight in ((autumn, "40"), (spring, "60"), (summer, "0")):
+        omar.type(f"scheme.term_weight.{term.id}", weight)
+    assert find_label_problems(omar.dialog("scheme")) == []
+    omar.press("scheme.ok")
+    omar.press("grade_changes.ok")
+    omar.wait_until(lambda: mia(omar).percent == 8400)  # 0.4 × 90 + 0.6 × 80
+    assert "not in any term" not in omar.visible_text()
+
+    choose(omar, "gradebook.term", "Spring")
+    omar.choose_menu_item("gradebook.more", "gradebook.more.add")
+    omar.type("column_dialog.title", "Oral")
+    omar.press("column_dialog.ok")
+    omar.wait_until_closed("column_dialog")
+    columns = ["Participation / Out of 10", "Oral / Out of 10", "Spring override / % or grade"]
+    omar.wait_until(lambda: list(shown(omar))[1:-2] == ["Total / Spring", *columns] and mia(omar).terms)
+    select(omar, columns[1])
+    QGuiApplication.clipboard().setText("4\t70")
+    omar.press_keys("Ctrl+V")
+    omar.press("paste_grades.ok")
+    omar.wait_until_closed("paste_grades")
+    omar.wait_until(lambda: select(omar, columns[2]) == "70%")
+    enter(omar, "65")
+    omar.wait_until(lambda: select(omar, columns[2]) == "65%")
+    omar.press("gradebook.release")
+    omar.press("release_column.ok")
+    omar.wait_until(lambda: mia(omar).percent == 7500)  # 0.4 × 90 + 0.6 × 65
+    omar.page.save_reports(tmp_path)
+    omar.press("grade_reports.ok")
+    omar.wait_until_closed("grade_reports")
+    assert list(tmp_path.glob("*/mia - * - Spring (This year).pdf"))
+
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("grades"))
+    student.wait_for_text("Autumn: 90% (A) · Spring: 65% (D)")
+    student.window.shell.navigate(Route("course_grades", course))
+    student.wait_for_text("(90% × 40 + 65% × 60) / 100 = 75% (C)")
+    choose(student, "course_grades.term", "Spring")
+    student.wait_for_text("Total: Spring (This year)")
+    assert [row.item.title for row in student.page.table.rows.rows] == ["Participation", "Oral"]

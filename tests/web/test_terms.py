@@ -1,0 +1,26 @@
+"""Term totals on the web page."""
+
+from lms_desktop.web.elements import Element
+from lms_desktop.web.screens import grades, shell
+from tests.e2e.gradebook.test_gradebook import paste, release
+from tests.e2e.lab import Classroom
+from tests.support.terms import define_terms
+from tests.web.test_app import Phone, with_phone
+
+
+def texts(element: Element | None) -> list[str]:
+    assert element is not None
+    return [child for each in element.walk() for child in each.children if isinstance(child, str)]
+
+
+def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        await define_terms(classroom.admin)
+        await paste(classroom, "15\t20")
+        await release(classroom, classroom.assignment)
+        async with phone.tab() as app:
+            assert "Autumn: 75%" in texts(await grades.totals(app))
+            page = texts(await shell.show(app, route=f"course-grades/{classroom.course}"))
+        assert {"Total: Whole year (This year)", "Autumn: 75%", "Spring: –"} <= set(page)
+
+    with_phone(classroom, scenario)
