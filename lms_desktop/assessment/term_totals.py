@@ -10,9 +10,10 @@ from typing import NamedTuple
 from lms_desktop.assessment.grading_scheme import HUNDRED_PERCENT, GradeItemRule, GradingScheme
 from lms_desktop.assessment.totals import (
     CategoryTotal,
+    Contribution,
     CourseTotal,
     GradeEntry,
-    compute_total,
+    compute_contribution,
     to_percent,
 )
 
@@ -48,12 +49,11 @@ def weigh_terms(
     It uses their rounded percentages, so that anyone can check it from a report card. A term without a total
     is left out; the others share its weight. Entries outside the terms that have a weight are excluded.
     """
-    outside = [entry._replace(rule=GradeItemRule(entry.rule.item, None)) for entry in entries]
-    parts = list(compute_total(scheme, outside).contributions)
     weighted = [(term, weight) for term in terms if (weight := scheme.term_weight(term.term))]
+    inside: dict[int, Contribution] = {}
     for term, _weight in weighted:
-        for index, part in zip(term.members, term.total.contributions, strict=True):
-            parts[index] = part
+        inside.update(zip(term.members, term.total.contributions, strict=True))
+    parts = [inside.get(index) or _exclude(scheme, entry) for index, entry in enumerate(entries)]
     graded = [(term.percent, weight) for term, weight in weighted if term.percent is not None]
     percent = to_percent(
         sum(percent * weight for percent, weight in graded),
@@ -71,3 +71,7 @@ def weigh_terms(
     earned = sum(total.earned for total in totals)
     possible = sum(total.possible for total in totals)
     return CourseTotal(percent, earned, possible, categories, tuple(parts))
+
+
+def _exclude(scheme: GradingScheme, entry: GradeEntry) -> Contribution:
+    return compute_contribution(scheme, entry._replace(rule=GradeItemRule(entry.rule.item, None)))

@@ -82,7 +82,7 @@ def compute_total(scheme: GradingScheme, entries: Sequence[GradeEntry]) -> Cours
     Exempt and ungraded entries are left out first. Each category keeps at least one entry, and extra credit
     is never dropped. A weighted category with no points possible is left out; the others share its weight.
     """
-    parts = [_contribution(scheme, entry) for entry in entries]
+    parts = [compute_contribution(scheme, entry) for entry in entries]
     pools = [_Pool([], category.drop_lowest) for category in scheme.categories]
     for index, (entry, part) in enumerate(zip(entries, parts, strict=True)):
         if part.treatment in (Treatment.COUNTED, Treatment.EXTRA_CREDIT):
@@ -116,7 +116,8 @@ class _Pool(NamedTuple):
     drop: int
 
 
-def _contribution(scheme: GradingScheme, entry: GradeEntry) -> Contribution:
+def compute_contribution(scheme: GradingScheme, entry: GradeEntry) -> Contribution:
+    """Return an entry's part in a total, before any grades are dropped."""
     if entry.exempt:
         return Contribution(Treatment.EXEMPT)
     is_extra = entry.rule.extra_credit or not entry.possible

@@ -8,7 +8,7 @@ due date.
 """
 
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import UTC, date, datetime, timedelta, tzinfo
 from enum import IntEnum
 from functools import cache
 
@@ -133,7 +133,7 @@ class Availability:
 
 def dates_are_ordered(opens: int | None, due: int, closes: int | None) -> bool:
     """Return whether opening, due and closing dates are in that order. Absent ones are skipped."""
-    dates = [date for date in (opens, due, closes) if date and date != NO_DUE_DATE]
+    dates = [time for time in (opens, due, closes) if time and time != NO_DUE_DATE]
     return dates == sorted(dates)
 
 
@@ -218,6 +218,26 @@ def from_local(clock: datetime, zone_name: str) -> int:
             )
         )
     return int(aware.timestamp()) * 1000
+
+
+class DaySpan:
+    """A mixin for records that store a `first` and a `last` day as in `date.toordinal`. Both are included."""
+
+    __slots__ = ()
+    first: int
+    last: int
+
+    @property
+    def first_day(self) -> date:
+        return date.fromordinal(self.first)
+
+    @property
+    def last_day(self) -> date:
+        return date.fromordinal(self.last)
+
+    def contains(self, day: date) -> bool:
+        """Return whether a day belongs to the span."""
+        return self.first <= day.toordinal() <= self.last
 
 
 class DueBucket(IntEnum):

@@ -37,6 +37,7 @@ NAMES = (
     "rush",
     "safety",
     "school_year",
+    "terms",
     "upgrade",
 )
 

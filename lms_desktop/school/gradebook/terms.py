@@ -1,11 +1,11 @@
 """The school's terms: the periods for which grades are totalled and reported."""
 
-from datetime import date
 from itertools import pairwise
 from typing import Annotated, Final
 
 from lms_desktop.assessment.grading_scheme import Day
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.deadlines import DaySpan
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -21,7 +21,7 @@ MAX_TERM_NAME_LENGTH: Final = 40
 TermName = Annotated[str, single_line(MAX_TERM_NAME_LENGTH)]
 
 
-class SchoolTerm(Row):
+class SchoolTerm(Row, DaySpan):
     """A term. Its days are in the school's time zone, and both `first` and `last` belong to it.
 
     Attributes:
@@ -38,21 +38,9 @@ class SchoolTerm(Row):
     deleted: bool = False
 
     @property
-    def first_day(self) -> date:
-        return date.fromordinal(self.first)
-
-    @property
-    def last_day(self) -> date:
-        return date.fromordinal(self.last)
-
-    @property
     def full_name(self) -> str:
         """Its name with its school year."""
         return _("{term} ({year})").format(term=self.name, year=self.year)
-
-    def contains(self, day: date) -> bool:
-        """Return whether a day belongs to the term."""
-        return self.first <= day.toordinal() <= self.last
 
 
 class TermsSave(Command):

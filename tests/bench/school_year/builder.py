@@ -131,6 +131,11 @@ class YearBuilder:
             self._staff[course] = await instructor.decryptor.staff_recipient(course, students[0])
             self._year.courses.append(YearCourse(course, username, roster))
 
+    @property
+    def administrator(self) -> Session:
+        """Signed in by `create_school`."""
+        return self._sessions["admin"]
+
     async def teach(self, course: YearCourse, week: int) -> None:
         """Release the previous grades, then publish, submit and grade one week's work."""
         instructor = self._sessions[course.instructor]
