@@ -463,6 +463,14 @@ class GradeGrid(QTableView, PlaceKeeper):
         if hint == QAbstractItemDelegate.EndEditHint.SubmitModelCache and below.isValid():
             self.setCurrentIndex(below)
 
+    def _undo_entry(self) -> None:
+        if inverse := self.rows.take_undo():
+            self._select_cell(inverse.student, inverse.item.id)
+            if self.isColumnHidden(self.currentIndex().column()):
+                self.year_requested.emit()
+            self.viewport().update()
+            self.rows.edited.emit(inverse)
+
     def keyPressEvent(self, event: QKeyEvent) -> None:
         if self.state() == QTableView.State.EditingState or not self.currentIndex().isValid():
             super().keyPressEvent(event)
@@ -473,12 +481,7 @@ class GradeGrid(QTableView, PlaceKeeper):
         elif event.key() == Qt.Key.Key_Delete:
             self.rows.enter(self.currentIndex(), "")
         elif event.matches(QKeySequence.StandardKey.Undo):
-            if inverse := self.rows.take_undo():
-                self._select_cell(inverse.student, inverse.item.id)
-                if self.isColumnHidden(self.currentIndex().column()):
-                    self.year_requested.emit()
-                self.viewport().update()
-                self.rows.edited.emit(inverse)
+            self._undo_entry()
         elif event.matches(QKeySequence.StandardKey.Paste):
             self.setCurrentIndex(min(self.selectedIndexes(), default=self.currentIndex()))
             self.paste_requested.emit(QGuiApplication.clipboard().text())

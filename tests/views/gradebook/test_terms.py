@@ -131,6 +131,12 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
     omar.press("gradebook.release")
     omar.press("release_column.ok")
     omar.wait_until(lambda: mia(omar).percent == 7500)  # 0.4 × 90 + 0.6 × 65
+    select(omar, "Total / Spring")
+    omar.press_keys("Return")
+    omar.wait_for_text("Grades for Mia Larsen")
+    omar.window.shell.go_back()
+    omar.settle()
+    assert list(shown(omar))[1:-2] == ["Total / Spring", *columns]
     omar.page.save_reports(tmp_path)
     omar.press("grade_reports.ok")
     omar.wait_until_closed("grade_reports")
