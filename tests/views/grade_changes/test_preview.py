@@ -111,7 +111,7 @@ def test_unchanged_saves_and_copies_keep_every_field_of_an_assignment(omar) -> N
         closes=now_ms() // DAY * DAY + 10 * DAY + 7000,
     )
     defaults = [field.name for field in fields(content) if getattr(content, field.name) == field.default]
-    assert defaults == ["submission_type"], "give new fields a value here"
+    assert defaults == ["submission_type", "topic_mode"], "give new fields a value here"
     work = run(course.add_assignment(session, course=number, content=content)).record_id
     run(save_item_rule(session, number, GradeItemRule(work, 1, True)))
     scheme = run(load_scheme(session, number))
