@@ -92,6 +92,7 @@ class Outcome(IntEnum):
     ASSIGNMENT_NOT_OPEN = 520
     DATES_OUT_OF_ORDER = 521
     NOTHING_TO_SUBMIT = 250
+    NOT_FOR_TOPICS = 255
     SUBMISSION_REPLACED = 101
     PAST_DUE = 102
     ALREADY_GRADED = 103
@@ -308,6 +309,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.ON_STAFF: N_("This person is still teaching a course. Remove them from its staff first."),
     Outcome.STILL_ENROLLED: N_("This person is still enrolled in a course. Unenrol them first."),
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),
+    Outcome.NOT_FOR_TOPICS: N_("This is a discussion. Write a post instead of submitting files."),
     Outcome.NOTHING_TO_SUBMIT: N_("There is nothing to submit for this assignment."),
     Outcome.ASSIGNMENT_NOT_OPEN: N_("This assignment is not open yet. Try again after its opening date."),
     Outcome.DATES_OUT_OF_ORDER: N_(

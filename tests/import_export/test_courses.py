@@ -174,8 +174,8 @@ def test_books_and_subsections_become_subheadings(read: Read, backup: MoodleBack
 def test_forums_become_topics_with_their_points_dates_and_category(read: Read) -> None:
     backup = moodle_course()
     backup.section("Forums")
-    dates = {"duedate": DUE_S, "cutoffdate": DUE_S + DAY_S}
-    key = backup.add("forum", "Debate", type="qanda", grade_forum=15, scale=100, assessed=0, **dates)
+    dates = tags(duedate=DUE_S, cutoffdate=DUE_S + DAY_S)
+    key = backup.add("forum", "Debate", dates, type="qanda", grade_forum=15, scale=100, assessed=0)
     items = "".join(
         f"<grade_item>{tags(categoryid=category, gradetype=kind)}</grade_item>"
         for category, kind in ((2, 0), (3, 1))

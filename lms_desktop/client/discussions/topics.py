@@ -61,6 +61,14 @@ class DecryptedPost:
 
 
 @dataclass(frozen=True, slots=True)
+class StudentPost:
+    """A student's post and, if it is a reply, the post that it answers."""
+
+    post: DecryptedPost
+    parent: DecryptedPost | None
+
+
+@dataclass(frozen=True, slots=True)
 class UnsentPost:
     """One of the user's posts or edits that waits in the outbox, or was rejected.
 
@@ -235,7 +243,7 @@ def _describe_dates(session: Session, topic: TopicRow, dates: deadlines.Availabi
     return Outcome.TOPIC_LOCKED.message
 
 
-async def load_student_posts(session: Session, *, assignment: int, student: int) -> tuple[DecryptedPost, ...]:
+async def load_student_posts(session: Session, *, assignment: int, student: int) -> tuple[StudentPost, ...]:
     """Return the newest version of each of a student's posts and replies in a topic, oldest first.
 
     Hidden and held ones are included. There are none unless the user is that student or one of their staff.
@@ -245,7 +253,11 @@ async def load_student_posts(session: Session, *, assignment: int, student: int)
         session.query(list_topic_keys, assignment, session.person.number),
         session.query(list_posts_by_author, assignment, session.person.number, student),
     )
-    return await _decrypt_posts(session, keys, rows)
+    posts = {post.row.post: post for post in await _decrypt_posts(session, keys, rows)}
+    own = sorted(
+        (post for post in posts.values() if post.row.author == student), key=lambda post: post.row.posted
+    )
+    return tuple(StudentPost(post, posts.get(post.row.parent or 0)) for post in own)
 
 
 async def load_post_history(session: Session, *, assignment: int, post: int) -> tuple[DecryptedPost, ...]:

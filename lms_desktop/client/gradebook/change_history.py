@@ -5,7 +5,7 @@ So no action can forget to report itself, and nodes do not learn whom an action 
 """
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise
 from operator import attrgetter
 from typing import Final, NamedTuple
@@ -38,6 +38,7 @@ from lms_desktop.school.gradebook.gradebook import (
 from lms_desktop.school.grading.grades import list_released_grade_history
 from lms_desktop.school.quizzes.quizzes import list_quiz_changes
 from lms_desktop.school.revisions import RevisionRow
+from lms_desktop.school.submissions.submission_status import get_student_status
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 
 MAX_ENTRIES: Final = 300
@@ -100,7 +101,7 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
     archivals = await session.query(list_archivals, course)
     for row in (item.assignment for item in book.items if item.assignment):
         number = row.assignment
-        submissions = await session.query(list_assignment_submissions, number, (), (student,))
+        work, times = await _load_work(session, row, student)
         states = [
             (0, False),
             *((past.timestamp, past.archived) for past in archivals if past.assignment == number),
@@ -110,8 +111,8 @@ async def load_change_history(session: Session, *, course: int, student: int) ->
         ]
         own = [
             *_revision_events(row, revisions),
-            *_submission_events(submissions),
-            *await _grade_events(session, number, student, submissions, transferred),
+            *work,
+            *await _grade_events(session, number, student, times, transferred),
             *_override_events(
                 [past for past in overrides.history if past.target == (number, student)], revisions
             ),
@@ -214,6 +215,22 @@ def _revision_events(row: AssignmentRow, revisions: Sequence[RevisionRow[Assignm
     return events + [_due_event(past.content.due) for past in revisions]
 
 
+async def _load_work(
+    session: Session, row: AssignmentRow, student: int
+) -> tuple[list[_Event], dict[int, int | None]]:
+    """Return the events of a student's submissions or first post, and their penalty times by ID."""
+    number = row.assignment
+    if not row.content.is_topic:
+        submissions = await session.query(list_assignment_submissions, number, (), (student,))
+        times = {version.submission: version.penalty_time for version in submissions}
+        return list(_submission_events(submissions)), times
+    for status in await session.query(get_student_status, number, student):
+        if status.submission and status.submitted:
+            undo = changes.set_submitted(number, [student], False)
+            return [_Event(status.submitted, _("Posted"), [undo])], {status.submission: status.submitted}
+    return [], {}
+
+
 def _submission_events(submissions: Sequence[SubmissionRow]) -> Iterator[_Event]:
     was_submitted = False
     for row in sorted((row for row in submissions if not row.conflicting), key=lambda row: row.position):
@@ -236,7 +253,7 @@ async def _grade_events(
     session: Session,
     assignment: int,
     student: int,
-    submissions: Sequence[SubmissionRow],
+    times: Mapping[int, int | None],
     transferred: set[int],
 ) -> list[_Event]:
     rows = (await session.query(list_released_grade_history, assignment, student))[::-1]
@@ -244,7 +261,6 @@ async def _grade_events(
         grades = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, GradeContent)
     else:
         grades = await session.decryptor.decrypt_all_as_staff(rows, GradeContent)
-    times = {row.submission: row.penalty_time for row in submissions}
     events = []
     mark = GradeMark()
     for number, (row, grade) in enumerate(zip(rows, grades, strict=True)):

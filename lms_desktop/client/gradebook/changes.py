@@ -295,6 +295,5 @@ def set_grades(item: int, grades: Iterable[tuple[GradingRow, GradeContent]]) -> 
     """Release new grades for the version that counts in each row."""
     scores = {}
     for row, grade in grades:
-        version = row.find_version(row.choice_for(grade).submission)
-        scores[row.student] = Score.of(grade, row.scale, version.penalty_time if version else None)
+        scores[row.student] = Score.of(grade, row.scale, row.penalty_time(row.choice_for(grade).submission))
     return set_scores(item, scores)

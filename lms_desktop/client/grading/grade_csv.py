@@ -83,6 +83,8 @@ def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tu
         status = "exempt"
     elif version is not None:
         status = "late" if version.is_late else "on time"
+    elif student.first_post is not None:
+        status = "late" if student.is_late else "on time"
     if student.has_unreleased_changes or student.has_autosave:
         state = "draft"
     points = _format_points(value.points)
@@ -98,7 +100,9 @@ def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tu
         state,
         status,
         None if version is None else version.number,
-        format_iso_time(None if version is None else version.timestamp, zone),
+        format_iso_time(
+            student.penalty_time(student.first_post) if version is None else version.timestamp, zone
+        ),
         format_iso_time(student.due, zone),
         f"{_GRADE_ID_PREFIX}{student.grade}" if student.grade else "",
     )

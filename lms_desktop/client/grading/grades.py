@@ -86,7 +86,11 @@ from lms_desktop.school.grading.grades import (
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import IdFilter
-from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.submission_status import (
+    SubmissionStatusRow,
+    list_assignment_statuses,
+    list_gradebook_statuses,
+)
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
 from lms_desktop.wire import Since
@@ -110,6 +114,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         declined_submission: A version after `submission` that staff chose not to count.
         saved_choice: The version that `saved_grade` is for. Without a grade, it is the current one.
         has_stale_zero: The grade is a zero for missing work, which has since arrived.
+        first_post: In a discussion, which has no `versions`, the ID of the post that is the student's work.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -127,6 +132,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     declined_submission: Annotated[int | None, Since(2)] = None
     saved_choice: Annotated[VersionChoice, Since(2)] = VersionChoice()
     has_stale_zero: Annotated[bool, Since(2)] = False
+    first_post: Annotated[int | None, Since(2)] = None
 
     @property
     def current_version(self) -> SubmissionRow | None:
@@ -135,9 +141,9 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
     @property
     def current_submission(self) -> int | None:
-        """The ID of `current_version`."""
+        """The ID of `current_version`, or `first_post`."""
         version = self.current_version
-        return None if version is None else version.submission
+        return self.first_post if version is None else version.submission
 
     @property
     def counted_version(self) -> SubmissionRow | None:
@@ -152,6 +158,12 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     def find_version(self, submission: int | None) -> SubmissionRow | None:
         """Return the version with this ID, if there is one."""
         return next((version for version in self.versions if version.submission == submission), None)
+
+    def penalty_time(self, submission: int | None) -> int | None:
+        """Return the time (Unix ms) for the late penalty of a grade for this version or first post."""
+        if (version := self.find_version(submission)) is not None:
+            return version.penalty_time
+        return self.submitted if submission is not None and submission == self.first_post else None
 
     def choice_for(self, grade: GradeContent) -> VersionChoice:
         """Return the version for which `grade` is saved. A stale zero moves only once the work is scored."""
@@ -484,6 +496,7 @@ class _RowBuilder:
             released_submission=grades.rows[status.released].submission if status.released else None,
             has_regrade_request=bool(self.regrades.open_threads(status.student)),
             saved_choice=saved_choice,
+            first_post=status.submission if status.is_topic else None,
         )
         return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
 
@@ -820,10 +833,10 @@ def _release_warning(row: GradingRow) -> str:
         return _("answers to grade")
     if row.held is not None:
         return _("Rejected") if row.is_held_rejected else _("After closing")
-    if row.current_version is None and row.expects_work:
-        return _("not submitted")
+    if row.current_submission is None and row.expects_work:
+        return _("not posted") if row.is_topic else _("not submitted")
     if row.is_outdated:
-        return _("newer version not graded")
+        return _("posts not graded") if row.is_topic else _("newer version not graded")
     if row.saved_grade is not None and row.saved_grade.returned is not None:
         return _("with returned files")
     return ""
@@ -878,12 +891,12 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
 async def _find_arrivals(session: Session, assignment: int, rows: Sequence[GradingRow]) -> set[int]:
     """Return the students who have a zero for missing work in `rows`, and have submitted since."""
     zeros = tuple(row.student for row in rows if _is_zero_for_missing_work(row, row.saved_grade))
-    versions = await session.query(list_assignment_submissions, assignment, (), zeros) if zeros else []
-    return {version.student for version in versions if version.is_current}
+    statuses = await session.query(list_gradebook_statuses, zeros, (assignment,), (), False) if zeros else []
+    return {status.student for status in statuses if status.submission is not None}
 
 
 def _is_zero_for_missing_work(row: GradingRow, grade: GradeContent | None) -> bool:
-    return grade is not None and grade.points == 0 and row.current_version is None and row.expects_work
+    return grade is not None and grade.points == 0 and row.current_submission is None and row.expects_work
 
 
 async def regrade(
@@ -984,7 +997,7 @@ async def _check_zero(session: Session, row: GradingRow, content: GradeContent) 
             location=row.name,
             hint=_("Grade the work, or keep the zero."),
         )
-    if row.current_version is None and not (await session.status()).quorum:
+    if row.current_submission is None and not (await session.status()).quorum:
         raise InvalidInputError(
             _("A zero for missing work cannot be released offline, because the work may have arrived."),
             location=row.name,

@@ -29,7 +29,7 @@ async def return_for_resubmission(
         InvalidInputError: The student could not resubmit by then, the grade cannot be released, or there is
             no quorum.
     """
-    if not row.expects_work:
+    if row.is_topic or not row.expects_work:
         raise InvalidInputError(outcome_message(Outcome.NOTHING_TO_SUBMIT))
     now = await session.now_ms()
     assignment = row.assignment

@@ -43,6 +43,7 @@ from lms_desktop.school.courses.overrides import Override
 from lms_desktop.school.discussions.listing import list_unshared_versions
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostApprove, TopicPostEdit
 from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.gradebook.gradebook import list_submission_times
 from lms_desktop.school.grading.grades import (
     GradeCorrect,
     GradeDraft,
@@ -212,10 +213,11 @@ class _Restorer:
         assignment = self._remap(change.details.assignment)
         loop = asyncio.get_running_loop()
         deadline = loop.time() + (0 if assignment in self._awaited else self._resubmission_s)
-        graded = getattr(change.command, "submission", 0)
+        graded = self._remap(getattr(change.command, "submission", 0))  # A restored post has a new ID.
         while graded is not None:
             rows = await self._session.query(list_assignment_submissions, assignment, ())
-            if graded in {row.submission for row in rows}:
+            posts = await self._session.query(list_submission_times, (graded,)) if graded else []
+            if posts or graded in {row.submission for row in rows}:
                 break
             if not graded and len(rows) >= change.details.submissions:
                 break

@@ -111,6 +111,11 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
     """Say whether work submitted now would be on time, late or refused."""
     deadline = details.deadline
     current = details.current_version
+    if deadline.status.is_topic:
+        is_missing = deadline.accepts_submissions and deadline.status.is_missing(deadline.now)
+        return _(
+            "The due date has passed. Your first post will be marked late."
+        ) if is_missing else "", "warning"
     if deadline.status.exempt or (current and not deadline.accepts_submissions):
         return "", "accent"
     is_missing = deadline.accepts_submissions and deadline.is_overdue and current is None

@@ -259,7 +259,7 @@ def _describe_due_date(state: _AssignmentState) -> list[str]:
         lines.append(_("You have an extension. The regular due date is {date} at {time}.").format(**others))
     if state.is_exempt:
         lines.append(details.deadline.late_policy_text())
-    elif details.current_version is not None:
+    elif details.deadline.status.submission is not None:
         lines.append(_("You have submitted it."))
     elif details.deadline.is_overdue:
         lines.append(_describe_late_policy(state)[0])
@@ -312,6 +312,8 @@ def _describe_points(row: AssignmentRow) -> list[str]:
 
 def _describe_requirements(row: AssignmentRow) -> list[str]:
     content = row.content
+    if content.is_topic:
+        return [Outcome.NOT_FOR_TOPICS.message]
     if content.required_files:
         template = _("Submit only these files: {files}.")
         files = template if content.required_files_only else _("Submit these files: {files}.")
@@ -333,7 +335,11 @@ def _describe_requirements(row: AssignmentRow) -> list[str]:
 
 
 def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails) -> list[str]:
-    """Explain why the student has no current submission."""
+    """Explain why the student has no current submission, or whether they have posted in a discussion."""
+    if state.row.content.is_topic and not state.is_exempt:
+        if (posted := details.deadline.status.submitted) is None:
+            return [_("You have not posted yet.")]
+        return [_("You first posted on {date} at {time}.").format(**state.format_time(posted))]
     if details.pending:
         return [_("Your submission is saved on this computer and will sync automatically.")]
     if state.is_exempt or not state.row.content.expects_work:

@@ -338,6 +338,14 @@ def require_course_assignment(db: Database, course: int, assignment: int | None)
     return info
 
 
+def is_topic(db: Database, assignment: int) -> bool:
+    """Return whether a published assignment is a topic of a class discussion. That never changes."""
+    sql = """
+        SELECT 1 FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.assignment = ? AND r.submission_type = ?"""
+    return db.execute(sql, (assignment, SubmissionType.DISCUSSION)).fetchone() is not None
+
+
 def _require_ordered_dates(content: Assignment) -> None:
     is_ordered = deadlines.dates_are_ordered(content.opens, content.due, content.closes)
     require(is_ordered, Outcome.DATES_OUT_OF_ORDER)
@@ -361,6 +369,7 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
     _require_ordered_dates(command.content)
     quiz = command.quiz
     require(quiz is None or command.draft is None or active_rules_version(db) >= 2, Outcome.INVALID)
+    require(quiz is None or not command.content.is_topic, Outcome.INVALID)
     assignment, scheduled_by, stable_id = publish_to_course(
         db, command, command.course, ctx, command.plan_id or ctx.record_id, quiz=quiz
     )
@@ -401,6 +410,7 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
 def _apply_assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
     _require_ordered_dates(command.content)
+    require(command.content.is_topic == is_topic(db, assignment.number), Outcome.INVALID)
     conflicting = add_revision(db, "assignment", assignment.number, command.replaces, command.content, ctx)
     return RuleResult(
         (assignment.number, ctx.record_id, conflicting, command.content.due),

@@ -151,6 +151,11 @@ def _load_versions(db: Database, versions: list[int], reader: int) -> list[Topic
     return fetch_rows(TopicPostRow, db.execute(_VERSIONS, params), decode_reporters)
 
 
+def _reader_parameters(db: Database, assignment: int, reader: int) -> dict[str, int]:
+    is_member = any(topic.is_staff or topic.is_student for topic in get_topic(db, assignment, reader))
+    return {"assignment": assignment, "reader": reader, "is_member": is_member}
+
+
 def _as_placeholder(row: TopicPostRow) -> TopicPostRow:
     return msgspec.structs.replace(
         row,
@@ -185,8 +190,7 @@ def list_topic_posts(
         page: Zero-based. One past the end gives the last.
         containing: Return the page that has this post instead, if it is listed.
     """
-    is_member = any(topic.is_staff or topic.is_student for topic in get_topic(db, assignment, reader))
-    params = {"assignment": assignment, "reader": reader, "is_member": is_member}
+    params = _reader_parameters(db, assignment, reader)
     posts = db.execute(_VISIBLE.format(matches=_FILTERS[only]), params).fetchall()
     visible = {post: version for post, _parent, version, _matches in posts if version}
     parents = {post: parent for post, parent, version, matches in posts if version and matches}
@@ -216,12 +220,19 @@ def list_post_versions(db: Database, assignment: int, reader: int, post: int) ->
 
 @query
 def list_posts_by_author(db: Database, assignment: int, reader: int, author: int) -> list[TopicPostRow]:
-    """Return the newest version of each of a person's posts, oldest first, for them or their moderators."""
-    sql = f"""
-        SELECT p.latest FROM {_POSTS}
-        WHERE p.assignment = :assignment AND p.author = :author AND {_SEES_HISTORY} ORDER BY p.position"""
-    rows = db.execute(sql, {"assignment": assignment, "reader": reader, "author": author})
-    return _load_versions(db, [version for (version,) in rows], reader)
+    """Return the newest version of each of a person's posts, for them or their moderators.
+
+    The posts that they replied to are included as the reader sees them. Each precedes its replies.
+    """
+    matches = f"p.author = :author AND {_SEES_HISTORY}"
+    params = {**_reader_parameters(db, assignment, reader), "author": author}
+    posts = db.execute(_VISIBLE.format(matches=matches), params).fetchall()
+    visible = {post: version for post, _parent, version, _matches in posts if version}
+    listed = dict.fromkeys(
+        each for post, parent, _version, own in posts if own for each in (parent, post) if each
+    )
+    rows = _load_versions(db, [visible.get(post, post) for post in listed], reader)
+    return [row if row.post in visible else _as_placeholder(row) for row in rows]
 
 
 _UNSHARED = f"""CROSS JOIN school_topic_versions v ON v.post = p.post

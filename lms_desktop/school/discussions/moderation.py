@@ -7,7 +7,7 @@ from lms_desktop.school.courses.courses import (
     require_staff,
     require_staff_for_student,
 )
-from lms_desktop.school.discussions.posts import COUNTED_POST_CHANGES, PostIds
+from lms_desktop.school.discussions.posts import PostIds
 from lms_desktop.school.discussions.topics import is_shared_sql, require_post, require_topic
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.rules import CommandContext, RuleResult, require, rule, select_int
@@ -91,7 +91,7 @@ def _apply_topic_post_hide(db: Database, command: TopicPostHide, ctx: CommandCon
         require_staff_for_student(db, assignment.course, author, ctx)
     _set_hidden(db, [post.post for post in posts], hidden=command.hidden)
     return assignment.rule_result(
-        (command.posts, command.hidden), COUNTED_POST_CHANGES, count=int(command.hidden)
+        (command.posts, command.hidden), Changes.DISCUSSIONS, count=int(command.hidden)
     )
 
 
@@ -119,7 +119,7 @@ def _apply_topic_mute(db: Database, command: TopicMute, ctx: CommandContext) -> 
         _set_hidden(db, [post for (post,) in rows], hidden=True)
     return RuleResult(
         (*target, command.muted, command.hides_posts),
-        COUNTED_POST_CHANGES,
+        Changes.DISCUSSIONS,
         course=assignment.course,
         person=command.student,
         count=command.muted + command.hides_posts,

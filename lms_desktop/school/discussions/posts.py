@@ -37,11 +37,10 @@ from lms_desktop.school.rules import (
     select_int,
 )
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
+from lms_desktop.school.submissions.submission_status import get_current_records, set_current_record
 from lms_desktop.wire import Record
 
 MAX_POSTS_PER_COMMAND: Final = 300
-COUNTED_POST_CHANGES: Final = Changes.DISCUSSIONS | Changes.SUBMISSIONS | Changes.PROGRESS
-"""For a command that may change which is a student's first counted post."""
 PostIds = Annotated[tuple[Number, ...], length_range(1, MAX_POSTS_PER_COMMAND)]
 
 
@@ -210,11 +209,12 @@ def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> 
         timestamp=ctx.timestamp,
         position=ctx.index,
     )
-    return topic.assignment.rule_result(
-        (post, is_shared),
-        Changes.DISCUSSIONS if is_by_staff else COUNTED_POST_CHANGES,
-        student=None if is_shared else ctx.author,
-    )
+    changes = Changes.DISCUSSIONS
+    if not is_by_staff and get_current_records(db, command.assignment, ctx.author).submission is None:
+        # It stays their work even if it is held or hidden, so that moderating never changes a total.
+        set_current_record(db, command.assignment, ctx.author, "submission", post)
+        changes |= Changes.SUBMISSIONS | Changes.PROGRESS
+    return topic.assignment.rule_result((post, is_shared), changes, student=None if is_shared else ctx.author)
 
 
 @rule(

@@ -85,20 +85,6 @@ def is_erased_sql(item: str) -> str:
     return f"(SELECT y.staff_wrapped_key = x'00' FROM school_items y WHERE y.item = {item})"
 
 
-def first_post_sql(assignment: str, student: str, column: str = "timestamp") -> str:
-    """Return an SQL expression for a student's first counted post in a topic, which is NULL without one.
-
-    Every post or reply counts unless staff have hidden it, even while it is held.
-
-    Args:
-        assignment: An SQL expression, like `student`.
-        column: ``timestamp`` for its cluster time, or ``post`` for its ID.
-    """
-    return f"""(SELECT fp.{column} FROM school_topic_posts fp
-        WHERE fp.assignment = {assignment} AND fp.author = {student} AND NOT fp.is_hidden
-        ORDER BY fp.position LIMIT 1)"""
-
-
 def version_count_sql(assignment: str, author: str) -> str:
     """Return an SQL expression for how many posts and edits a person has made in a topic."""
     return f"""(SELECT count(*) FROM school_topic_posts o

@@ -179,15 +179,20 @@ def list_gradebook_students(
 
 
 def _is_own_submission(viewer: Viewer, row: SubmissionTimeRow) -> bool:
-    return viewer.exists("school_submissions WHERE submission = :key AND student = :student", row.submission)
+    own = (
+        "school_submissions WHERE submission = :key AND student = :student",
+        "school_topic_posts WHERE post = :key AND author = :student",
+    )
+    return any(viewer.exists(rows, row.submission) for rows in own)
 
 
 @query(remote=Remote(where=_is_own_submission))
 def list_submission_times(db: Database, submissions: Numbers) -> list[SubmissionTimeRow]:
-    """Return the times for late penalties. Work that staff collected has none."""
+    """Return the times for late penalties, also of posts. Work that staff collected has none."""
     sql = f"""
         SELECT s.submission, {SUBMITTED_SQL} AS submitted
         FROM school_submissions s WHERE s.author = s.student AND s.submission IN {id_list_sql(submissions)}
+        UNION ALL SELECT post, timestamp FROM school_topic_posts WHERE post IN {id_list_sql(submissions)}
         """
     return fetch_rows(SubmissionTimeRow, db.execute(sql))
 

@@ -173,15 +173,13 @@ CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (po
 
 
 def _validate_grade(db: Database, command: GradeDraft | GradeCorrect, ctx: CommandContext) -> AssignmentInfo:
-    """Require that the author may grade this student and that the submissions are the student's."""
+    """Require that the author may grade this student and that the submissions or posts are the student's."""
     assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
+    sql = """
+        SELECT 1 FROM school_submissions WHERE submission = ?1 AND assignment = ?2 AND student = ?3
+        UNION ALL SELECT 1 FROM school_topic_posts WHERE post = ?1 AND assignment = ?2 AND author = ?3"""
     for submission in {command.submission, command.declined} - {None}:
-        require_row(
-            db,
-            Outcome.UNKNOWN_SUBMISSION,
-            "SELECT 1 FROM school_submissions WHERE submission = ? AND assignment = ? AND student = ?",
-            (submission, assignment.number, command.student),
-        )
+        require_row(db, Outcome.UNKNOWN_SUBMISSION, sql, (submission, assignment.number, command.student))
     validate_encrypted_item(db, assignment.course, command.student, command.content)
     return assignment
 

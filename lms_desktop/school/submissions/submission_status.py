@@ -1,6 +1,7 @@
 """Each student's submission and grading status per assignment, and progress per course.
 
 ``school_submission_status`` holds the IDs of a student's current submission and grades for an assignment.
+In a discussion, the submission is their first post.
 Extensions and exemptions are encrypted, so queries take the `Accommodations` that the caller has decrypted.
 """
 
@@ -326,7 +327,8 @@ SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.sca
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.opens, r.due, r.closes, u.until AS extended, t.submission, {_IS_PRACTICE}, {_SUBMISSION_TYPE},
     v.submission AS held, coalesce(v.rejection, 0) AS is_held_rejected,
-    {SUBMITTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,
+    coalesce(fp.timestamp, {SUBMITTED_SQL}) AS submitted, coalesce(fp.timestamp, s.queued_at) AS queued_at,
+    {{grade}} AS graded_submission, t.released,
     h.released AS released_at, h.seen AS seen_at, a.closed, {EXEMPT_SQL} AS exempt, r.selected_only,
     CASE WHEN r.selected_only AND u.student IS NULL THEN EXISTS (
         SELECT 1 FROM school_overrides o JOIN school_person_keys y ON y.person = p.person AND y.key = p.key
@@ -346,6 +348,7 @@ JOIN school_people p ON p.person = e.student
 LEFT JOIN school_submission_status t ON t.student = e.student AND t.assignment = a.assignment
 LEFT JOIN accommodations u ON u.student = e.student AND u.assignment = a.assignment
 LEFT JOIN school_submissions s ON s.submission = t.submission
+LEFT JOIN school_topic_posts fp ON fp.post = t.submission
 LEFT JOIN school_submissions v ON v.submission = (
     SELECT w.submission FROM school_submissions w
     WHERE w.assignment = a.assignment AND w.student = e.student AND {HELD_SQL}
@@ -502,7 +505,7 @@ def list_missing_submissions(
 
 _LATE = f"""
         e.active AND NOT a.archived AND NOT k.archived
-        AND s.timestamp > r.due AND {_GRADED} IS NOT t.submission
+        AND coalesce(s.timestamp, fp.timestamp) > r.due AND {_GRADED} IS NOT t.submission
         AND {_AWAITS_GRADES} {_TAUGHT}
 """
 

@@ -8,6 +8,7 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
     EXPECTS_WORK_SQL,
     AssignmentInfo,
+    is_topic,
     require_active_assignment,
     require_assignment_staff,
 )
@@ -271,6 +272,7 @@ def _check_submission(
     else:
         assignment, dates = _require_open_assignment(db, command.assignment, command.permit, ctx, arrived)
         held = _check_closing_date(db, command, ctx, dates, arrived or ctx.timestamp)
+    require(not is_topic(db, assignment.number), Outcome.NOT_FOR_TOPICS)
     require(command.attempt or not is_quiz(db, assignment.number), Outcome.NOT_FOR_QUIZZES)
     max_bytes = limits.MAX_SUBMISSION_BYTES if command.attempt else assignment.max_bytes
     require(command.size <= max_bytes, Outcome.SUBMISSION_TOO_LARGE)
@@ -449,6 +451,7 @@ def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: Comma
     number, student, version = _require_submission(db, command.submission)
     require(number == command.assignment, Outcome.UNKNOWN_SUBMISSION)
     assignment = require_assignment_staff(db, number, ctx, student)
+    require(not is_topic(db, number), Outcome.NOT_FOR_TOPICS)  # It may have been unpublished in between.
     require(command.submission in _held_versions(db, number, student), Outcome.SUBMISSION_REPLACED)
     sql = "SELECT position, attempt, size, rejection FROM school_submissions WHERE submission = ?"
     position, attempt, size, rejection = db.execute(sql, (command.submission,)).fetchone()

@@ -24,6 +24,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.courses.plan_items import ItemKind
 from lms_desktop.school.discussions.listing import PostFilter
@@ -224,7 +225,8 @@ class CourseworkPage(Page):
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
         has_workspaces = work.kind is ItemKind.ASSIGNMENT
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
-        self._grade.setVisible(work.row is not None and not _is_practice(work))
+        is_ungraded_topic = work.content.is_topic and work.content.grading is GradingType.UNGRADED
+        self._grade.setVisible(work.row is not None and not (_is_practice(work) or is_ungraded_topic))
         self._more.setVisible(work.row is not None or (data is not None and not work.is_new))
 
     def _fill_menu(self, menu: QMenu) -> None:

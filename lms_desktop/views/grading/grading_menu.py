@@ -44,7 +44,6 @@ class GradingMenu:
                 ("bank", "quote", _("&Comment bank ..."), open_comment_bank),
             ),
         )
-        self.live_action = self.button.findChild(QAction, "grading.more.live")
         menu = self.button.menu()
         first = menu.actions()[0]
         self.message_action = QAction(icon("comment"), _("&Message this student ..."), menu)
@@ -59,6 +58,18 @@ class GradingMenu:
         self.message_action.setVisible(can_message_students(self._page.session))
         for action in (self.message_action, self.release_action):
             action.setEnabled(bool(shown.rows) and not shown.hidden_names)
+
+    def set_grading_list(self, grading_list: GradingList) -> None:
+        """Offer the actions that suit the kind of work."""
+        self.grading_list = grading_list
+        is_topic = grading_list.row.content.is_topic
+        applies = {
+            "live": grading_list.row.quiz is None and not is_topic,
+            "download": not is_topic,
+            "return": not is_topic,
+        }
+        for name, is_visible in applies.items():
+            self.button.findChild(QAction, f"grading.more.{name}").setVisible(is_visible)
 
     def open_live_view(self) -> None:
         """Show who is working on the assignment now."""

@@ -45,6 +45,7 @@ from lms_desktop.views.grading.held_work import HeldWorkBanner
 from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
+from lms_desktop.views.grading.student_posts import StudentPostsPane
 from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, SubmissionCache
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
@@ -74,7 +75,9 @@ def _default_version(row: GradingRow) -> SubmissionRow | None:
 class GradingPage(Page):
     """Lets staff grade one assignment. The route's item, if any, is the student to select first."""
 
-    reload_on = Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS | Changes.QUIZZES
+    reload_on = (
+        Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.DISCUSSIONS
+    )
     needs_full_width = True
     shortcut_help = (
         (N_("J / K"), N_("Next or previous student")),
@@ -179,6 +182,7 @@ class GradingPage(Page):
             )
         )
         self.quiz: QuizAnswersPane | None = None
+        self.posts: StudentPostsPane | None = None
         self._files_pane = wrap_layout(
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
@@ -197,6 +201,12 @@ class GradingPage(Page):
             self._viewer.addWidget(self.quiz)
             self._files_pane.hide()
         self.quiz.scoring.request()
+
+    def _show_posts_pane(self) -> None:
+        if self.posts is None:
+            self.posts = StudentPostsPane(self.context)
+            self._viewer.addWidget(self.posts)
+            self._files_pane.hide()
 
     def _focus_score(self) -> None:
         (self.quiz or self.form).focus_score()
@@ -244,9 +254,10 @@ class GradingPage(Page):
     async def _show_loaded(self, loading: Awaitable[GradingList]) -> None:
         saves_before = self.autosaver.completed_saves
         grading_list = await loading
-        self.menu.grading_list = grading_list
+        self.menu.set_grading_list(grading_list)
         self.course_id = grading_list.row.course
-        self.menu.live_action.setVisible(grading_list.row.quiz is None)
+        if grading_list.row.content.is_topic:
+            self._show_posts_pane()
         if grading_list.row.quiz is not None:
             self._score_quiz()
         grading_list = await self._rubric_actions.prepare(grading_list)
@@ -275,7 +286,7 @@ class GradingPage(Page):
         self._code_actions.set_grading_list(grading_list)
         self.menu.update_student_actions(grading_list)
         self._title.setText(grading_list.row.content.title)
-        submitted = sum(student.current_version is not None for student in grading_list.rows)
+        submitted = sum(student.current_submission is not None for student in grading_list.rows)
         ungraded = sum(
             needs_grading(student, self.form.rubric.pinned_criterion) for student in grading_list.rows
         )
@@ -337,7 +348,7 @@ class GradingPage(Page):
         self._held.show_student(current)
         self.annotator.show_student(current)
         version = _default_version(current)
-        if current.submission != shown.submission:
+        if current.submission != shown.submission or current.is_topic:
             self._show_version(version)
         elif self._failed_version is not None and self._failed_version not in current.versions:
             self._show_version(version)  # Its key has since been rewrapped for this user.
@@ -431,6 +442,11 @@ class GradingPage(Page):
             self._show_no_file("")
             self._files_pane.hide()
             await self.quiz.show_submission(version, is_current=version == self._row.current_version)
+            return
+        if self.posts is not None and self._row is not None and self._grading_list is not None:
+            self._show_no_file("")
+            self._files_pane.hide()
+            await self.posts.show_student(self._grading_list, self._row.student)
             return
         if version is None:
             is_held = self._row is not None and self._row.held is not None

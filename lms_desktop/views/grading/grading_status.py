@@ -26,7 +26,7 @@ def _waiting_badge(student: GradingRow) -> Badge | None:
     if student.has_stale_zero:
         return _("Work arrived"), "warning"
     if student.is_outdated:
-        return _("Resubmitted"), "accent"
+        return _("Work arrived") if student.is_topic else _("Resubmitted"), "accent"
     if student.needs_resubmission:
         return _("Returned"), "warning"
     if student.latest_grade is not None and awaits_marks(student.latest_grade) and not student.exempt:
@@ -51,6 +51,8 @@ def _grade_badge(student: GradingRow) -> Badge | None:
 def _submission_badge(student: GradingRow) -> Badge:
     if student.exempt:
         return _("Exempt") if student.is_assigned else _("Not assigned"), ""
+    if student.is_topic:
+        return _post_badge(student)
     if student.current_version is None and not student.expects_work:
         return _("Not graded"), ""
     if student.current_version is None:
@@ -60,6 +62,14 @@ def _submission_badge(student: GradingRow) -> Badge:
     if student.is_late:
         return _("Late"), "accent"
     return (_("Files missing") if student.missing_files else _("To grade")), "accent"
+
+
+def _post_badge(student: GradingRow) -> Badge:
+    if student.first_post is None:
+        return _("Not posted"), ""
+    if student.is_ungraded_topic:
+        return _("Posted"), ""
+    return _("Late") if student.is_late else _("To grade"), "accent"
 
 
 def release_badge(student: GradingRow) -> Badge:
@@ -79,5 +89,6 @@ def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bo
     ungraded = ungraded or awaits_marks(grade)
     if criterion is not None and student.latest_grade and student.latest_grade.rubric:
         ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
+    is_expected = not (student.exempt or student.is_ungraded_topic)
     is_on_paper = not student.expects_work and student.grading is not GradingType.UNGRADED
-    return (student.current_version is not None or is_on_paper) and ungraded and not student.exempt
+    return (student.current_submission is not None or is_on_paper) and ungraded and is_expected

@@ -10,7 +10,7 @@ from lms_desktop.client.formatting import format_collected, format_datetime, now
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.school.deadlines import DeadlineSource, format_lateness
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.widgets.common import LayoutItem, ScrollPage
@@ -42,6 +42,8 @@ class SubmissionDetails(ScrollPage):
 
 def describe_work(student: GradingRow, zone: str) -> str:
     """Say which version is graded and when it arrived, or why there is none."""
+    if student.is_topic and not student.exempt:
+        return _describe_first_post(student, zone)
     version = student.counted_version or student.current_version
     is_extended = student.reason is DeadlineSource.EXTENSION
     if student.exempt and version is None:
@@ -58,6 +60,17 @@ def describe_work(student: GradingRow, zone: str) -> str:
     if student.missing_files and version.is_current:
         missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
         text = f"{text} {missing}"
+    return _("{text} Extension granted.").format(text=text) if is_extended else text
+
+
+def _describe_first_post(student: GradingRow, zone: str) -> str:
+    text = _("Not posted.")
+    if student.submitted is not None:
+        when = format_datetime(student.submitted, zone, now_ms())
+        if student.is_late:
+            when = f"{when}, {format_lateness(student.due, student.submitted)}"
+        text = _("First post: {when}.").format(when=when)
+    is_extended = student.reason is DeadlineSource.EXTENSION
     return _("{text} Extension granted.").format(text=text) if is_extended else text
 
 

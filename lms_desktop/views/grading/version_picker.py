@@ -7,11 +7,13 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grades import GradingRow
-from lms_desktop.i18n import _
+from lms_desktop.i18n import N_, _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.widgets.common import Banner, button, relabel, vbox
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
+
+_STALE_ZERO = N_("This zero is for missing work, which has since arrived. Grade it, or keep the zero.")
 
 
 class VersionPicker(QWidget):
@@ -74,7 +76,10 @@ class VersionPicker(QWidget):
         if shown is not None:
             self._list.setCurrentIndex(row.versions.index(shown))
         self._list.setVisible(len(titles) > 1)
-        self._show_choices(row, shown)
+        if row.is_topic:
+            self._show_post_choices(row)
+        else:
+            self._show_choices(row, shown)
         self.setVisible(len(titles) > 1 or bool(self._notice.text()))
 
     def _title(self, row: GradingRow, version: SubmissionRow) -> str:
@@ -87,6 +92,24 @@ class VersionPicker(QWidget):
         if version.is_late:
             parts.append(version.late_text)
         return " · ".join(parts)
+
+    def _show_post_choices(self, row: GradingRow) -> None:
+        """Ask what becomes of a grade that was given before the student's first post."""
+        is_undecided = not row.exempt and row.first_post not in (
+            None,
+            row.submission,
+            row.declined_submission,
+        )
+        notice = _("This grade was given before the student posted.") if is_undecided else ""
+        if self._is_stale_zero:
+            notice = _(_STALE_ZERO)
+        self._offered = row.first_post
+        self._kept = row.submission
+        self._notice.set_message(notice, "warning")
+        relabel(self._keep, _("&Keep the zero") if self._is_stale_zero else _("&Keep the grade"))
+        relabel(self._count, _("Count the posts"))
+        self._keep.setVisible(bool(notice))
+        self._count.setVisible(is_undecided)
 
     def _show_choices(self, row: GradingRow, shown: SubmissionRow | None) -> None:
         """Offer the open version if it does not count, and otherwise a newer one that awaits a decision."""
@@ -101,7 +124,7 @@ class VersionPicker(QWidget):
         notice = keep = ""
         self._kept = row.submission
         if self._is_stale_zero:
-            notice = _("This zero is for missing work, which has since arrived. Grade it, or keep the zero.")
+            notice = _(_STALE_ZERO)
             keep = "" if self._is_quiz else _("&Keep the zero")
         elif offered is not None:
             notice = _describe_choice(counted, offered)

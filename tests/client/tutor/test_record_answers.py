@@ -9,6 +9,7 @@ import pytest
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.scheme import store_scheme
+from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.receipts import load_receipt
@@ -26,6 +27,7 @@ from lms_desktop.school.courses.assignments import Assignment, RequiredFile
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.client.tutor.test_tutor import collect_updates, scripted_session
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
+from tests.support.discussions import add_topic
 
 FEEDBACK = "Say in part B why the loop ends."
 
@@ -58,6 +60,17 @@ async def grade(room: Classroom, assignment: int, *, release: bool) -> None:
     if release:
         preview = await grades.preview_release(room.instructor, assignment=assignment)
         await grades.release_grades(room.instructor, preview=preview)
+
+
+def test_answers_about_a_discussion_mention_posts(classroom: Classroom) -> None:
+    async def run() -> None:
+        mia = classroom.students[0]
+        topic = await add_topic(classroom)
+        assert await answer_text(mia, classroom, "arrived", topic) == "You have not posted yet."
+        await write_post(mia, assignment=topic, text="Yes")
+        assert (await answer_text(mia, classroom, "arrived", topic)).startswith("You first posted on ")
+
+    asyncio.run(run())
 
 
 def test_answers_follow_an_assignment_from_publication_to_grade(

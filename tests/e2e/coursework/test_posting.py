@@ -26,7 +26,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.announcements import Announcement
-from lms_desktop.school.courses.assignments import Assignment, list_assignments
+from lms_desktop.school.courses.assignments import Assignment, TopicMode, list_assignments
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
@@ -34,7 +34,9 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
+from tests.support.discussions import topic_content
 from tests.support.images import png
+from tests.support.polling import eventually
 from tests.support.quiz_items import ITEMS
 from tests.support.rubrics import RUBRIC
 
@@ -139,6 +141,21 @@ def test_page_and_announcement_are_scheduled_once_and_a_colleagues_draft_is_kept
         )
         with pytest.raises(InvalidInputError, match="different draft"):
             await post_to_course(staff, course=home, item=item, target=target)
+
+    asyncio.run(scenario())
+
+
+def test_discussion_is_scheduled_in_another_course_with_its_mode(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff = classroom.instructor
+        content = topic_content(staff.zone, topic_mode=TopicMode.APPROVE_FIRST)
+        sent = await drafts.save_draft(staff, course=classroom.course, content=content)
+        other = await parallel_course(staff)
+        target = PostTarget(other, publish_at=await staff.now_ms())
+        await post_to_course(staff, course=classroom.course, item=sent.record_id, target=target)
+        await eventually(lambda: staff.query(list_assignments, other))
+        (copied,) = await staff.query(list_assignments, other)
+        assert copied.content == content
 
     asyncio.run(scenario())
 

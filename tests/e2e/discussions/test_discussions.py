@@ -23,6 +23,7 @@ from lms_desktop.client.discussions.topics import (
     write_post,
 )
 from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -83,7 +84,7 @@ async def test_a_modified_app_reads_only_approved_versions(classroom: Classroom)
 
     (held,) = await load_student_posts(staff, assignment=topic, student=author.person.number)
     await edit_post(author, assignment=topic, post=number, text="Rude")
-    await moderation.approve_posts(staff, assignment=topic, rows=[held.row])
+    await moderation.approve_posts(staff, assignment=topic, rows=[held.post.row])
     await Rewrapper(staff).run()
     assert await crack_posts(classroom, classmate) == {"Prompt", "Polite"}
     assert await texts(classmate, topic) == ["Prompt", "Polite"]
@@ -297,6 +298,10 @@ async def test_disaster_recovery_restores_posts_edits_and_moderation(classroom: 
         await moderation.set_hidden(staff, assignment=topic, posts=[rude], hidden=True)
         await post(staff, topic, "Good point", number)
         await post(author, topic, "Held")
+        (row,) = (
+            await grades.load_grading_list(staff, assignment=topic, students=[author.person.number])
+        ).rows
+        await grades.save_grade_draft(staff, assignment=topic, row=row, points=700, feedback="")
     await wait_for_voters(classroom.school.nodes)
 
     async def restore(before: Session, count: int) -> None:
@@ -311,7 +316,12 @@ async def test_disaster_recovery_restores_posts_edits_and_moderation(classroom: 
         )
 
     await restore(author, 4)
-    await restore(staff, 3)
+    await restore(staff, 4)
+    staff = await sign_in(classroom.school, staff.person.username)
+    (row,) = (await grades.load_grading_list(staff, assignment=topic, students=[author.person.number])).rows
+    assert row.saved_grade is not None
+    assert (row.saved_grade.points, row.is_outdated) == (700, False)
+    assert row.submission == row.first_post is not None
     classmate = await sign_in(classroom.school, classmate.person.username)
     assert await texts(classmate, topic) == ["Better", "Good point"]
 

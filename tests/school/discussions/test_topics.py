@@ -27,7 +27,6 @@ from lms_desktop.school.discussions.moderation import (
     TopicReveal,
 )
 from lms_desktop.school.discussions.posts import TopicPostApprove, TopicPostShare, TopicRepliesSeen
-from lms_desktop.school.discussions.topics import first_post_sql
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.people import PersonSetActive, Role
@@ -193,21 +192,6 @@ def test_muting_locking_and_dates_stop_students_but_not_staff(room: Classroom) -
     world.accept(room.ann, extended)
     world.accept(room.instructor, AssignmentArchive(debate.topic, True))
     assert world.reject(room.instructor, post) is Outcome.ASSIGNMENT_ARCHIVED
-
-
-def test_the_first_counted_post_may_be_held_but_not_hidden(room: Classroom) -> None:
-    debate = Debate(room, topic_mode=TopicMode.APPROVE_FIRST)
-    world = room.world
-
-    def first(student: int) -> object:
-        return world.db.execute(
-            f"SELECT {first_post_sql('?', '?', 'post')}", (debate.topic, student)
-        ).fetchone()[0]
-
-    posts = [debate.post(room.ann) for _ in range(2)]
-    assert (first(room.ann), first(room.bo)) == (posts[0], None)
-    world.accept(room.instructor, TopicPostHide(debate.topic, (posts[0],), True))
-    assert first(room.ann) == posts[1]
 
 
 def test_a_class_key_is_dropped_unless_its_author_holds_that_key_of_the_topic(room: Classroom) -> None:

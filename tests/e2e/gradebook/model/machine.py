@@ -52,6 +52,7 @@ from lms_desktop.client.courses.audience import assign_to, load_audience
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.terms import load_terms, save_terms
+from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook import changes, editing, grade_transfers, settings
@@ -73,6 +74,7 @@ from lms_desktop.demo.school import ZONE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, get_assignment
 from lms_desktop.school.deadlines import HOUR, from_local
+from lms_desktop.school.discussions.moderation import TopicPostHide
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
@@ -94,6 +96,7 @@ ITEMS = {
     "quiz": oracle.Item(700, due=0, category=1, key="aa"),
     "essay": oracle.Item(2000, due=0, category=0),
     "report": oracle.Item(1000, due=2, category=0, levels=(1000, 600, 0)),
+    "debate": oracle.Item(1500, due=1, category=0, is_topic=True),
     "oral": oracle.Item(1000, due=oracle.NEVER, category=1),
 }
 TERM_IDS = {"T1": 901, "T2": 902, "T3": 903}
@@ -108,13 +111,13 @@ CALENDARS: list[oracle.Terms] = [
 
 def titles(*allowed: str) -> st.SearchStrategy[str]:
     """Favour one item per year, because faults need several actions on the same grade."""
-    favourite = st.shared(st.sampled_from(["quiz", "essay", "report"]), key="favourite")
+    favourite = st.shared(st.sampled_from(["quiz", "essay", "report", "debate"]), key="favourite")
     return favourite.flatmap(lambda title: st.sampled_from([title] * 6 * (title in allowed) + [*allowed]))
 
 
 STUDENTS = st.sampled_from(["mia"] * 4 + ["yusuf"])
 TITLES = titles(*ITEMS)
-ASSIGNMENTS = titles("quiz", "essay", "report")
+ASSIGNMENTS = titles("quiz", "essay", "report", "debate")
 ANSWERS = st.sampled_from(["aa", "ab", "ba", "  ", "a?"])
 TYPED = {"a": "1", "b": "2", " ": " ", oracle.REVIEWED: "1 million"}
 PERCENTS = st.sampled_from([90, 0, 33, 100])
@@ -312,6 +315,22 @@ class SchoolYear(RuleBasedStateMachine):
         await node.restart()
         await wait_for_submission(session, item=await sending, until=ItemState.ACCEPTED)
 
+    @rule(student=STUDENTS, hidden=st.booleans())
+    @blocking
+    async def post(self, student: str, hidden: bool = False) -> None:
+        """Staff may hide the post, which changes no grade."""
+        course, item = self._find(student, "debate")
+        number = course.items["debate"]
+        posting = write_post(self.students[student], assignment=number, text=f"Day {self.today}")
+        if not item.is_open(student, self.today):
+            with pytest.raises(ClientError, match=r"is locked|not open yet"):
+                await posting
+            return
+        sent = await posting
+        item.work[student].post(self.today)
+        if hidden:
+            await self.staff.send(TopicPostHide(number, (sent.record_id,), True), label="")
+
     @rule(student=STUDENTS, answers=ANSWERS, release=st.booleans())
     @blocking
     async def take_quiz(self, student: str, answers: str, release: bool = False) -> None:
@@ -369,7 +388,7 @@ class SchoolYear(RuleBasedStateMachine):
 
     @rule(
         student=STUDENTS,
-        title=titles("essay", "oral", "report"),
+        title=titles("essay", "oral", "report", "debate"),
         percent=PERCENTS,
         release=st.booleans(),
     )
@@ -418,7 +437,7 @@ class SchoolYear(RuleBasedStateMachine):
     async def release_to_student(self, student: str, title: str) -> None:
         await self._release(self._course_of(student), title, only=student)
 
-    @rule(student=STUDENTS, title=titles("essay", "report"), percent=PERCENTS)
+    @rule(student=STUDENTS, title=titles("essay", "report", "debate"), percent=PERCENTS)
     @blocking
     async def regrade(self, student: str, title: str, percent: int) -> None:
         course, item = self._find(student, title)
@@ -475,7 +494,7 @@ class SchoolYear(RuleBasedStateMachine):
     async def return_work(self, student: str, title: str) -> None:
         course, item = self._find(student, title)
         work = item.work[student]
-        if not (work.days and item.expects_work and item.can_release(student)):
+        if item.is_topic or not (work.days and item.expects_work and item.can_release(student)):
             return
         row, day = await self._row(course, title, student), max(self.today, item.due, work.extension) + 1
         assert row.latest_grade is not None
@@ -938,10 +957,12 @@ class SchoolYear(RuleBasedStateMachine):
     async def _create_course(self, scheme: oracle.Scheme) -> None:
         staff, quiz = self.staff, ITEMS["quiz"]
         number = (await courses.create_course(staff, COURSE)).record_id
-        for title in ("essay", "report"):
+        for title in ("essay", "report", "debate"):
             content = Assignment(
                 title, "Write.", None, self._evening(ITEMS[title].due), staff.zone, ITEMS[title].points
             )
+            if ITEMS[title].is_topic:
+                content = replace(content, submission_type=SubmissionType.DISCUSSION)
             await courses.add_assignment(staff, course=number, content=content)
         await settings.save_manual_column(
             staff, course=number, column=ManualColumn("oral", ITEMS["oral"].points)

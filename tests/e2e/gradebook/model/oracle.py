@@ -114,6 +114,10 @@ class Work:
     def is_held_rejected(self) -> bool:
         return bool(self.undecided) and self.undecided[-1][1]
 
+    def post(self, day: int) -> None:
+        """Only the first post decides lateness."""
+        self.days = self.days or [day]
+
     def hold(self, day: int, *, is_rejected: bool = False) -> None:
         self.undecided.append((day, is_rejected))
 
@@ -129,7 +133,7 @@ class Work:
 
 @dataclass
 class Item:
-    """An assignment, a quiz (with one letter per question in `key`) or a manual column (never due)."""
+    """An assignment, a topic, a quiz (one letter per question in `key`) or a manual column (never due)."""
 
     points: int
     due: int
@@ -146,6 +150,7 @@ class Item:
     term: str | None = None
     """What staff chose: a term's name or `NO_TERM`."""
     expects_work: bool = True
+    is_topic: bool = False
     factor: Fraction = Fraction(1)
     """What a point of its rubric or questions is worth."""
     work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))

@@ -139,6 +139,28 @@ def test_terms_follow_due_dates_choices_copies_and_changes_of_the_calendar(state
         state.check()
 
 
+def test_the_first_post_decides_whether_a_discussion_is_missing_or_late(state: SchoolYear) -> None:
+    state.start(Scheme())
+    state.post("mia", hidden=True)
+    state.wait(2)
+    state.post("mia")
+    state.grade("mia", "debate", 90, release=True)
+    state.check()
+    state.grade("yusuf", "debate", 0, release=True)
+    state.post("yusuf")
+    state.check()
+    state.regrade("yusuf", "debate", 90)
+    state.check(everything=True)
+    state.edit_availability("yusuf", "debate", opens=False, grace=0)
+    state.post("yusuf")
+    state.extend("yusuf", "debate", 1)
+    state.check()
+    state.copy_course("yusuf", shift=True)
+    state.post("yusuf")
+    state.grade("yusuf", "debate", 33, release=True)
+    state.check(everything=True)
+
+
 def play_first_term(state: SchoolYear) -> None:
     state.start(Scheme(), answers="ba", percent=90, terms=CALENDARS[0])
     state.override_term("yusuf", "T2", 55)
@@ -154,6 +176,8 @@ def play_first_term(state: SchoolYear) -> None:
     state.grade("yusuf", "essay", 90, release=True)
     state.edit_points("mia", "essay", 50, rescale=True)
     state.edit_points("mia", "quiz", 1000, rescale=True)
+    state.post("mia")
+    state.grade("mia", "debate", 90, release=True)
     state.copy_course("yusuf", shift=False)
     state.edit_availability("mia", "essay", opens=True, grace=0)
     state.submit_after_closing("mia", "essay")
