@@ -10,6 +10,7 @@ from lms_desktop.client.machines.backup import format_backup_warning, get_backup
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.session import Role, Session
+from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.courses import CourseRow, list_courses
 from lms_desktop.school.courses.materials import MaterialRow, list_materials, list_unread_materials
@@ -70,6 +71,7 @@ class InstructorOverview:
         unanswered: The oldest unanswered questions, out of `unanswered_count` in total.
         missing: Overdue work, with a row for each student.
         unread_materials: Recent materials that some students have not read.
+        attendance_courses: Those in which the user can take attendance.
     """
 
     to_grade: Sequence[GradingSummaryRow]
@@ -79,6 +81,7 @@ class InstructorOverview:
     unread_materials: Sequence[tuple[CourseRow, MaterialRow]]
     announcements: Sequence[AnnouncementRow]
     colours: CourseColours = field(default_factory=dict)
+    attendance_courses: Sequence[CourseRow] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +133,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
     announcements = await list_recent_announcements(session)
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
+    classes = [row for row in courses if row.is_staff and row.students and not row.archived]
     return InstructorOverview(
         to_grade=await session.query(list_grading_summaries, user_id, accommodations),
         unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
@@ -138,6 +142,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         unread_materials=materials,
         announcements=announcements,
         colours=_colours(courses),
+        attendance_courses=classes if session.supports(LessonChange) else (),
     )
 
 

@@ -177,6 +177,8 @@ class Session:
         """Serialises grade writes per (assignment, student), since each must reference the previous one."""
         self.practice_lock = asyncio.Lock()
         """Held while practice results are sent, so that two pages do not both send them."""
+        self.attendance_lock = asyncio.Lock()
+        """Held while a lesson's save enters the outbox, so that a page that opens meanwhile shows it."""
         self.score_checks: dict[tuple[int, int], Any] = {}
         """The latest `ScoreCheck` of each saved quiz grade that was loaded, by (assignment, student)."""
         self.edits: dict[int, tuple[int, Any]] = {}

@@ -40,6 +40,7 @@ from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
 )
 from lms_desktop.text.tex_text import replace_tex
+from lms_desktop.views.attendance.dashboard_button import take_attendance_button
 from lms_desktop.views.courses.announcements import AnnouncementCard
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import StudentButton
@@ -120,11 +121,13 @@ class DashboardPage(Page):
         self._columns = hbox(main_panel, self._side_panel, gap=24, stretch=0)
         self._columns.setStretch(0, 3)
         self._columns.setStretch(1, 2)
-        header = vbox(
+        greeting = vbox(
             label(_greeting(now.hour).format(first=first_name), "display"),
             label(format_full_date(now_ms(), context.zone), "muted"),
             gap=2,
         )
+        self._header_actions = vbox()
+        header = hbox(greeting, wrap_layout(self._header_actions), gap=0, stretch=0)
         self.set_content(ScrollPage(header, self._top, self._columns, None, gap=20))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -211,9 +214,20 @@ class TeachingDashboard(DashboardPage):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context, route)
         self.attention = AttentionSection(self)
+        self._attendance_offered: Sequence[object] = ()
 
     def on_leave(self) -> None:
         self.attention.stop()
+
+    def show_attendance_button(self, overview: api.InstructorOverview) -> None:
+        """Offer to take attendance. The button is kept while the courses are, so its menu stays open."""
+        courses = overview.attendance_courses
+        offered = [(row.course, row.content) for row in courses]
+        if offered != self._attendance_offered:
+            self._attendance_offered = offered
+            clear_layout(self._header_actions)
+            if courses:
+                self._header_actions.addWidget(take_attendance_button(self.context, courses))
 
     def build_grading_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
         """Return the "To grade" card, unless there is nothing to grade or release."""
@@ -534,6 +548,7 @@ class InstructorDashboard(TeachingDashboard):
             return
         self.show_announcements(overview.announcements)
         self._colours = overview.colours
+        self.show_attendance_button(overview)
         to_grade = self.build_grading_cards(overview)
         if not overview.to_grade:
             courses_button = button(
@@ -576,6 +591,7 @@ class AdministratorDashboard(TeachingDashboard):
             return
         teaching = overview.teaching
         self._colours = teaching.colours
+        self.show_attendance_button(teaching)
         top = [
             self._build_tiles(overview),
             *map(self.build_restore_access_banner, pending),

@@ -22,6 +22,7 @@ from tests.bench.against import PAIRS, PAIRS_QUICK, MeasurementError, compare, f
 NAMES = (
     "answers",
     "app",
+    "attendance",
     "attention",
     "autograde",
     "checking",

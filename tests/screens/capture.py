@@ -65,6 +65,7 @@ from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
 from tests.screens.administrator import administrator_screens
 from tests.screens.attempts import capture_attempt
+from tests.screens.attendance import attendance_screens
 from tests.screens.course import course_screens, school_announcements
 from tests.screens.discussions import discussion_screens
 from tests.screens.files import file_screens, graded_file_screens
@@ -404,6 +405,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await item_bank_screens(camera, window)
     await material_screens(camera, school, window)
     await plan_screens(camera, school, window)
+    await attendance_screens(camera, window, first.course)
     await workspace_screens(camera, school, window, first.course)
     await capture_staff_messages(camera, window, first.course, page.row.content.title)
     await window.shutdown()

@@ -1,4 +1,4 @@
-"""Saves and deletes lessons. All of it works without a quorum."""
+"""Saves and deletes lessons, and keeps marks that are not saved yet. All of it works without a quorum."""
 
 from collections.abc import Mapping
 from typing import Annotated
@@ -11,20 +11,35 @@ from lms_desktop.client.queued_edits import remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, LessonKey, Mark, StudentMark
-from lms_desktop.school.records import record_label
-from lms_desktop.school.schema import Numbers, Timestamp, length_range
+from lms_desktop.school.records import get_records, record_label
+from lms_desktop.school.schema import Number, Numbers, Timestamp, length_range
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Record
 
 
 class MarkSheet(Record):
-    """Marks that are not saved yet, and what the teacher had seen when they began. See `LessonChange`."""
+    """Marks that are entered in one lesson, and what the teacher had seen at first. See `LessonChange`.
+
+    Attributes:
+        sent: The version that saves it, once that is in the outbox.
+    """
 
     SINCE = 2
 
+    slot: Number
     seen: Numbers
     log_time: Timestamp
     erasure_stamp: Count
     marks: Annotated[tuple[StudentMark, ...], length_range(0, MAX_ARRAY_ITEMS)] = ()
+    sent: Number | None = None
+
+    @property
+    def key(self) -> LessonKey:
+        return LessonKey.from_slot(self.slot)
+
+    @property
+    def is_only_copy(self) -> bool:
+        """See `client.local_autosaves`."""
+        return self.sent is None
 
     @property
     def changes(self) -> dict[int, Mark]:
@@ -36,13 +51,63 @@ class MarkSheet(Record):
         changes = self.changes | dict(marks)
         return replace(self, marks=tuple(StudentMark(*change) for change in changes.items()))
 
+    def without_erased(self, register: Register) -> "MarkSheet":
+        """Return a copy without the students who were erased after it was begun."""
+        erased = {row.person for row in register.erasures if row.covers(self.log_time, self.erasure_stamp)}
+        return replace(self, marks=tuple(entry for entry in self.marks if entry.student not in erased))
+
 
 def blank_sheet(register: Register, key: LessonKey) -> MarkSheet:
     """Begin to mark a lesson as it is in `register`."""
-    return MarkSheet(register.lesson(key).versions, register.log_time, register.erasure_stamp)
+    return MarkSheet(key.slot, register.lesson(key).versions, register.log_time, register.erasure_stamp)
 
 
-async def save_marks(session: Session, register: Register, key: LessonKey, sheet: MarkSheet) -> WriteResult:
+def _autosave_prefix(course: int) -> str:
+    return f"attendance-sheet/{course}/"
+
+
+def _autosave_name(course: int, sheet: MarkSheet) -> str:
+    return f"{_autosave_prefix(course)}{sheet.slot}/{sheet.sent or 0}"
+
+
+def autosave_sheet(session: Session, course: int, sheet: MarkSheet) -> None:
+    """Keep a sheet on this computer, in case the app stops before it is saved."""
+    session.local_autosaves.save_soon(_autosave_name(course, sheet), sheet)
+
+
+def discard_sheet(session: Session, course: int, sheet: MarkSheet) -> None:
+    """Undo `autosave_sheet`."""
+    session.local_autosaves.save_soon(_autosave_name(course, sheet), None)
+
+
+async def load_unsaved_sheets(session: Session, register: Register) -> dict[LessonKey, MarkSheet]:
+    """Return the course's marks on this computer that were never saved, or whose save was rejected."""
+    course = register.course
+    async with session.attendance_lock:
+        await _settle_sent_sheets(session, course)
+        kept = await session.local_autosaves.load_all(_autosave_prefix(course), MarkSheet)
+    return {sheet.key: sheet.without_erased(register) for sheet in kept.values() if sheet.sent is None}
+
+
+async def _settle_sent_sheets(session: Session, course: int) -> None:
+    """Forget the sheets whose save has committed, and make those that were rejected unsaved again."""
+    autosaves = session.local_autosaves
+    kept = await autosaves.load_all(_autosave_prefix(course), MarkSheet)
+    sent = {sheet.sent: sheet for sheet in kept.values() if sheet.sent is not None}
+    if not sent:
+        return
+    settled = sent.keys() - await session.uncommitted_ids()
+    committed = {row.item for row in await session.query(get_records, tuple(settled))}
+    newest_first = sorted(settled, key=lambda item: len(sent[item].seen), reverse=True)
+    for item in newest_first:
+        if item not in committed:
+            rejected = replace(sent[item], sent=None)
+            later = await autosaves.load(_autosave_name(course, rejected), MarkSheet)
+            autosave_sheet(session, course, rejected.with_marks(later.changes if later else {}))
+        discard_sheet(session, course, sent[item])
+
+
+async def save_marks(session: Session, register: Register, sheet: MarkSheet) -> WriteResult:
     """Save a sheet with one command, whose size does not depend on the marks. A new lesson is created.
 
     Marks of students who were not enrolled on that day would never count, and are not stored.
@@ -51,26 +116,40 @@ async def save_marks(session: Session, register: Register, key: LessonKey, sheet
         FeatureUnavailableError: The school does not have attendance yet.
         CommandRejectedError: The user is not an instructor of the course, or it is archived.
     """
+    course = register.course
     changes = sheet.changes
-    students = sorted(attendee.student for attendee in register.attendees if attendee.is_enrolled_on(key.day))
+    day = sheet.key.day
+    students = sorted(attendee.student for attendee in register.attendees if attendee.is_enrolled_on(day))
     marks = tuple(StudentMark(student, changes.get(student)) for student in students)
     change = LessonChange(LessonAction.MARK, sheet.seen, marks, sheet.log_time, sheet.erasure_stamp)
-    return await _send(session, register.course, key, change)
+    async with session.attendance_lock:
+        sent = await _enqueue(session, course, sheet.key, change)
+        autosave_sheet(session, course, replace(sheet, sent=sent.record_id))
+        discard_sheet(session, course, sheet)
+    return await _await_outcome(session, sent)
 
 
 async def delete_lesson(session: Session, *, course: int, lesson: Lesson) -> WriteResult:
     """Delete a lesson. It stays if a colleague marks it concurrently. Raises like `save_marks`."""
-    return await _send(session, course, lesson.key, LessonChange(LessonAction.DELETE, lesson.versions))
+    async with session.attendance_lock:
+        sent = await _enqueue(session, course, lesson.key, LessonChange(LessonAction.DELETE, lesson.versions))
+    return await _await_outcome(session, sent)
 
 
 async def undo_deletion(session: Session, *, course: int, key: LessonKey, deletion: int) -> WriteResult:
     """Restore a lesson, given the record ID that `delete_lesson` returned. Raises like `save_marks`."""
-    return await _send(session, course, key, LessonChange(LessonAction.UNDO_DELETE, (deletion,)))
+    async with session.attendance_lock:
+        sent = await _enqueue(session, course, key, LessonChange(LessonAction.UNDO_DELETE, (deletion,)))
+    return await _await_outcome(session, sent)
 
 
-async def _send(session: Session, course: int, key: LessonKey, change: LessonChange) -> WriteResult:
+async def _enqueue(session: Session, course: int, key: LessonKey, change: LessonChange) -> WriteResult:
     sent = await save_record(session, change, course=course, slot=key.slot, wait_s=0)
     queued = QueuedLessonChange(sent.record_id, key.slot, change)
     await remember_edit(session, f"{queued_prefix(course)}{sent.record_id}", sent, queued)
-    item = await session.wait_for_outcome(sent.item, record_label(change.TYPE))
+    return sent
+
+
+async def _await_outcome(session: Session, sent: WriteResult) -> WriteResult:
+    item = await session.wait_for_outcome(sent.item, record_label(LessonChange.TYPE))
     return WriteResult(item, sent.record_id)

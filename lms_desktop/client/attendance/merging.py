@@ -48,6 +48,10 @@ class Lesson:
     versions: tuple[int, ...]
     is_pending: bool
 
+    def mark_of(self, student: int) -> Mark | None:
+        """Return a student's mark, or None if it is disputed."""
+        return None if student in self.disputes else self.marks.get(student, Mark.UNMARKED)
+
 
 def merge_saves(key: LessonKey, saves: Sequence[LessonSave]) -> Lesson:
     """Return the lesson that these saves describe. Their order affects only that of `Lesson.disputes`."""

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from fractions import Fraction
-from typing import Final
+from typing import Final, NamedTuple
 
 from lms_desktop.client.attendance.merging import Lesson, LessonSave, merge_saves
 from lms_desktop.client.errors import CannotDecryptError
@@ -23,12 +23,14 @@ from lms_desktop.school.attendance.attendance import (
     list_lesson_changes,
 )
 from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
-from lms_desktop.school.courses.courses import get_course
+from lms_desktop.school.courses.courses import CourseRow, get_course
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.schema import Number
 from lms_desktop.wire import Record
 
 RECENT_LESSONS: Final = 10
+COUNTED_MARKS: Final = (Mark.PRESENT, Mark.LATE, Mark.ABSENT, Mark.EXCUSED, None)
+"""The marks that totals list. None is a disagreement."""
 _MARK_LABELS: Final = {
     Mark.UNMARKED: N_("Unmarked"),
     Mark.PRESENT: N_("Present"),
@@ -71,6 +73,16 @@ class AttendanceSummary:
         expected = self.marked - self.excused
         return Fraction(self.present + self.late, expected) if expected else None
 
+    @property
+    def percent(self) -> int | None:
+        """`rate` in whole per cent, rounded down so that only full attendance gives 100."""
+        return None if self.rate is None else int(self.rate * 100)
+
+    def count(self, mark: Mark | None) -> int:
+        """Return the total for one of `COUNTED_MARKS`."""
+        totals = (self.present, self.late, self.absent, self.excused, self.unresolved)
+        return totals[COUNTED_MARKS.index(mark)]
+
 
 @dataclass(frozen=True, slots=True)
 class Attendee:
@@ -93,6 +105,20 @@ class Attendee:
         """Return whether they were enrolled for any part of a day."""
         return any(first <= day <= last for first, last in self.periods)
 
+    def is_listed_in(self, lesson: Lesson) -> bool:
+        """Return whether they are on a lesson's class list: unless marked, not on the day that they left."""
+        day = lesson.key.day
+        if lesson.mark_of(self.student) is Mark.UNMARKED:
+            return any(first <= day < last for first, last in self.periods)
+        return self.is_enrolled_on(day)
+
+
+class StudentTotals(NamedTuple):
+    """A student and their totals."""
+
+    attendee: Attendee
+    summary: AttendanceSummary
+
 
 @dataclass(frozen=True, slots=True)
 class Register:
@@ -102,6 +128,7 @@ class Register:
         attendees: Sorted by name.
         records: Every lesson that was ever saved, deleted ones included, oldest first.
         log_time: The cluster time when it was loaded. It and `erasure_stamp` are for the next `LessonChange`.
+        erasures: Those of the course's current and former students.
     """
 
     course: int
@@ -109,6 +136,7 @@ class Register:
     records: Mapping[LessonKey, Lesson]
     log_time: int
     erasure_stamp: int
+    erasures: Sequence[LastErasureRow]
 
     @property
     def lessons(self) -> list[Lesson]:
@@ -118,6 +146,20 @@ class Register:
     def lesson(self, key: LessonKey) -> Lesson:
         """Return a lesson, which is blank unless it exists."""
         return self.records.get(key) or merge_saves(key, ())
+
+    def last_number(self, day: date) -> int:
+        """Return the number of a day's last lesson, or 0 if it has none."""
+        return max((lesson.key.number for lesson in self.lessons if lesson.key.day == day), default=0)
+
+    def count_marks(self, lesson: Lesson) -> Counter[Mark | None]:
+        """Count the students on a lesson's class list by `Lesson.mark_of`."""
+        return Counter(lesson.mark_of(each.student) for each in self.attendees if each.is_listed_in(lesson))
+
+    def student_totals(self) -> list[StudentTotals]:
+        """Return the current students, and the former ones who have marks, by name."""
+        summaries = self.summaries()
+        totals = [StudentTotals(attendee, summaries[attendee.student]) for attendee in self.attendees]
+        return [each for each in totals if each.summary.recent or not each.attendee.has_left]
 
     def summaries(self) -> dict[int, AttendanceSummary]:
         """Return the totals of every attendee, by student."""
@@ -158,6 +200,17 @@ def queued_prefix(course: int) -> str:
     return f"attendance/{course}/"
 
 
+async def load_taught_course(session: Session, course: int) -> CourseRow:
+    """Return a course. Raises `CannotDecryptError` unless the user is one of its instructors."""
+    rows = await session.query(get_course, course, session.person.number)
+    if not (rows and rows[0].is_staff):
+        raise CannotDecryptError(
+            _("Only this course's instructors can see its attendance."),
+            hint=_("Ask another instructor in the course to give you access."),
+        )
+    return rows[0]
+
+
 async def load_attendance(
     session: Session, *, course: int, first: date = date.min, last: date = date.max
 ) -> dict[int, AttendanceSummary]:
@@ -188,19 +241,21 @@ async def load_register(
     erased = {erasure.person: erasure for erasure in erasures if erasure.timestamp}
     saves = await _load_saves(session, course, slots, erased)
     lessons = [merge_saves(LessonKey.from_slot(slot), saves[slot]) for slot in sorted(saves)]
-    listed = [row for row in rows if row.left_at is None or row.student not in erased]
-    first_day = min((_day(row.gaps[0][1], session.zone) for row in rows), default=date.min)
-    attendees = [_attendee(row, first_day, session.zone) for row in listed]
+    everyone = to_attendees(rows, session.zone)
+    attendees = [each for each in everyone if not (each.has_left and each.student in erased)]
     log_time = (await session.status()).timestamp_ms
     records = {lesson.key: lesson for lesson in lessons}
-    return Register(course, attendees, records, log_time, await session.erasure_stamp())
+    return Register(
+        course, attendees, records, log_time, await session.erasure_stamp(), list(erased.values())
+    )
 
 
 async def _load_saves(
     session: Session, course: int, slots: range, erased: Mapping[int, LastErasureRow]
 ) -> dict[int, list[LessonSave]]:
     # The outbox is read first, so that a save that commits meanwhile is not missed.
-    queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
+    async with session.attendance_lock:
+        queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
     rows = await session.query(list_lesson_changes, course, slots[0], slots[-1]) if slots else []
     saves = defaultdict(list)
     for row, change in zip(rows, await decrypt_records(session, rows, LessonChange), strict=True):
@@ -230,8 +285,17 @@ def _to_save(
     return LessonSave(item, author_name, change.action, frozenset(change.seen), marks, is_pending)
 
 
+def to_attendees(rows: Sequence[AttendeeRow], zone: str) -> list[Attendee]:
+    """Convert all of a course's enrolments to days in a time zone.
+
+    The students of the course's first day also belong to any earlier lesson, so that a paper register from
+    before the school used the app can be entered.
+    """
+    first_day = min((_day(row.gaps[0][1], zone) for row in rows), default=date.min)
+    return [_attendee(row, first_day, zone) for row in rows]
+
+
 def _attendee(row: AttendeeRow, first_day: date, zone: str) -> Attendee:
-    """Those who were enrolled on the course's `first_day` also belong to its earlier, paper register."""
     starts = [_day(joined_at, zone) for _left_at, joined_at in row.gaps]
     ends = [_day(left_at, zone) for left_at, _joined_at in row.gaps[1:]]
     ends.append(date.max if row.left_at is None else _day(row.left_at, zone))

@@ -30,6 +30,7 @@ from lms_desktop.client.recovery.lost_changes import LostChange, LostChanges, lo
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
+from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
 from lms_desktop.school.courses.courses import CourseCreate
 from lms_desktop.school.courses.drafts import (
@@ -309,6 +310,9 @@ class _Restorer:
             )
             if is_newer and not content.MERGED:
                 raise NotRestorableError(_("A newer version has been saved since. It was kept."))
+        if isinstance(content, LessonChange):  # The numbers of lost accounts may have been reassigned.
+            marks = tuple(each for each in content.marks if each.student < change.details.first_new_person)
+            content = replace(content, marks=marks)
         release = command.content.student is not None
         build = await prepare_save(
             self._session,

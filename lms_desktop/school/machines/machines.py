@@ -610,6 +610,15 @@ def list_machine_identities(db: Database, former_guests: Numbers) -> list[Machin
 
 
 @query
+def list_laptops(db: Database) -> list[MachineIdentityRow]:
+    """Return the machines that joined as laptops."""
+    sql = """
+        SELECT m.machine, m.name, q.public AS signing_public, q.active FROM school_machines m
+        JOIN school_principals q ON q.number = m.machine WHERE m.laptop"""
+    return fetch_rows(MachineIdentityRow, db.execute(sql))
+
+
+@query
 def list_tokens(db: Database) -> list[TokenRow]:
     """Return all join tokens, newest first."""
     return fetch_rows(

@@ -13,6 +13,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.versions import content_to_edit
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.attendance.attendance import LessonChange
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
@@ -30,12 +31,21 @@ class _Tab(NamedTuple):
     module: str
     page: str
     is_visible: Callable[[CourseRow], bool] = lambda course: True
+    requires: object = None
+    """What the school's rules version must support."""
 
 
 TABS = {
     "plan": _Tab(N_("Plan"), "plan.page", "PlanPage"),
     "announcements": _Tab(N_("Announcements"), "courses.announcements", "CourseAnnouncementsPage"),
     "gradebook": _Tab(N_("Gradebook"), "gradebook.page", "GradebookPage", lambda course: course.teaches),
+    "attendance": _Tab(
+        N_("Attendance"),
+        "attendance.overview",
+        "AttendancePage",
+        lambda course: course.is_staff,
+        LessonChange,
+    ),
     "item_bank": _Tab(
         N_("Question bank"), "quizzes.bank.bank_page", "ItemBankPage", lambda course: course.is_staff
     ),
@@ -163,7 +173,7 @@ class CoursePage(Page):
             widget.setVisible(course.is_staff)
         self._ask.setVisible(self.session.person.role == Role.STUDENT and not course.archived)
         for index, (name, tab) in enumerate(TABS.items()):
-            self.tabs.setTabVisible(index, tab.is_visible(course))
+            self.tabs.setTabVisible(index, tab.is_visible(course) and self.session.supports(tab.requires))
             unread = header.unread_announcements if name == "announcements" else 0
             self.tabs.setTabText(index, f"{_(tab.title)} ({unread})" if unread else _(tab.title))
         if not self._pages:

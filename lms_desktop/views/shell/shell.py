@@ -10,6 +10,7 @@ from PySide6.QtGui import QAction, QHideEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client import inbox as inbox_api
+from lms_desktop.client.attendance import signed_in
 from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.change_filter import ChangeFilter
 from lms_desktop.client.checkpoint import LedgerState
@@ -168,6 +169,7 @@ class Shell(QWidget):
         self._add_shortcuts()
         self._refresh_timer = self._repeat(self._refresh_if_unlocked, REFRESH_INTERVAL_MS)
         self._quarantine_timer = self._repeat(self._restore_quarantined_saves, QUARANTINE_POLL_MS)
+        self._signed_in_timer = self._start_signed_in_reports()
         self._checkpoint_timer = QTimer(self, singleShot=True, interval=CHECKPOINT_DELAY_MS)
         self._checkpoint_timer.timeout.connect(self.refresh_status)
         self._refresh_debouncer = ReloadTimer(
@@ -615,6 +617,19 @@ class Shell(QWidget):
         if self.page is not None:
             self.page.on_changes(changes)
 
+    def _start_signed_in_reports(self) -> QTimer:
+        QTimer.singleShot(0, self, self._report_signed_in)  # once the first page is open
+        return self._repeat(self._report_signed_in, signed_in.REPORT_INTERVAL_MS)
+
+    def _report_signed_in(self) -> None:
+        """Let teachers see whether a student is at this computer. Failures only cost them a suggestion."""
+        if self.session.person.role is Role.STUDENT:
+            self.tasks.start(
+                signed_in.report_signed_in(self.session, is_signed_in=self.page is not None),
+                key="signed_in",
+                on_error=lambda error: isinstance(error, ClientError),
+            )
+
     def _refresh_pins(self) -> None:
         """Failures are not shown: the next sign-in tries again."""
         if self.session.person.role is Role.STUDENT:
@@ -768,6 +783,7 @@ class Shell(QWidget):
             self._pages.removeWidget(self.page)
             self.page.deleteLater()
             self.page = None
+            self._report_signed_in()
         for conversation in self.context.tutor_chats.values():
             self.tasks.start(conversation.cancel())
         self.context.tutor_chats.clear()
@@ -785,6 +801,7 @@ class Shell(QWidget):
         self.context.workspaces.resume()
         self.messages.resolved.emit(LOCKED_SOURCE)
         self._show_page(self._route)
+        self._report_signed_in()
         self.refresh_navigation()
         self.context.deferred_dialogs.mark_present()
 
@@ -796,6 +813,7 @@ class Shell(QWidget):
         self._exam.restore_window()
         self._refresh_timer.stop()
         self._quarantine_timer.stop()
+        self._signed_in_timer.stop()
         self._checkpoint_timer.stop()
         self._refresh_debouncer.stop()
         self._notifier.stop()

@@ -64,6 +64,8 @@ PAGES = {
     "my_submissions": ("submissions.my_submissions", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),
     "gradebook": ("courses.course_page", "CoursePage"),
+    "attendance": ("courses.course_page", "CoursePage"),
+    "lesson": ("attendance.lesson_page", "LessonPage"),
     "course_grades": ("gradebook.course_grades", "CourseGradesPage"),
     "attention": ("students.attention", "AttentionPage"),
     "student_page": ("students.student_page", "StudentPage"),

@@ -23,6 +23,7 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.resources import resource
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from lms_desktop.views.courses.course_page import TABS
 from tests.client.pdfs import grow_pdf
 from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
 from tests.e2e.lab import read_single_file
@@ -79,7 +80,7 @@ class SubmitAndGradeScenario:
         await omar.wait_for_text("ALG-1")
         await omar.settle()
 
-        await omar.click_tab("course.tab_bar", 4)
+        await omar.click_tab("course.tab_bar", list(TABS).index("people"))
         await omar.click("course.enrol")
         await eventually(lambda: omar.count("enrol_dialog.list") == 3, "three students to enrol")
         await omar.click("enrol_dialog.all")

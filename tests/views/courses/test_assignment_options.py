@@ -202,7 +202,7 @@ def test_student_view_hides_drafts_and_cannot_submit(grader: Actor, scenario: Gr
     assert "Journal" not in grader.visible_text()
     for name in ("course.add", "course.tutor", "course.more"):
         assert not grader.window.shell.page.findChild(QWidget, name).isVisible()
-    assert [grader.find("course.tabs").isTabVisible(tab) for tab in range(5)] == [True] * 2 + [False] * 3
+    assert [grader.find("course.tabs").isTabVisible(tab) for tab in range(6)] == [True] * 2 + [False] * 4
     grader.press(f"course.assignment.{room.assignment}")
     assert not grader.find("submission.drop").isEnabled()
     assert grader.visible_text().count("Europe/Oslo") == 1, "the due date appears once"

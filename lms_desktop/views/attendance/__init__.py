@@ -1,0 +1,1 @@
+"""Taking attendance, and its overview."""
