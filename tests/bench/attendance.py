@@ -13,10 +13,11 @@ from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_register, school_today
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.records import prepare_save
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.gradebook.gradebook import ManualGrade
 from lms_desktop.school.records import RecordAddress
 from tests.e2e.lab import Classroom, temporary_classroom

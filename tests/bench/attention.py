@@ -24,12 +24,13 @@ from pathlib import Path
 import msgspec
 
 from lms_desktop.client import signin
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import load_register, school_today
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.session import Session
 from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.demo.nodes import DemoNode, reserve_ports
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.outcomes import Changes
 from tests.bench.school_year.builder import CLASSES, YearBuilder, YearSize

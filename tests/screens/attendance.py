@@ -4,9 +4,10 @@ from datetime import timedelta
 
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.marking import blank_sheet, save_marks
 from lms_desktop.client.attendance.register import load_register, school_today
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.support.attendance import mark_lesson

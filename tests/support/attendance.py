@@ -2,12 +2,13 @@
 
 from collections.abc import Mapping
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.marking import blank_sheet, save_marks
 from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.people.people import NewPerson, add_people, list_accounts
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 
 _FIRST_NAMES = ("Amara", "Bruno", "Chloé", "Dmitri", "Esther", "Farid", "Greta", "Hiroshi", "Inès", "Jonas")
 _SURNAMES = ("Okonkwo", "Lindqvist", "Fernández-Villanueva")

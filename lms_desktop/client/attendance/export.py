@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
 from lms_desktop.client.attendance.register import COUNTED_MARKS, Attendee, Register, mark_label
 from lms_desktop.client.files.csv_export import Cell, save_csv
 from lms_desktop.i18n import _
-from lms_desktop.school.attendance.attendance import LessonKey
 
 
 async def export_attendance(register: Register, path: Path) -> Path:

@@ -5,12 +5,13 @@ from typing import Annotated
 
 from msgspec.structs import replace
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
 from lms_desktop.client.attendance.register import QueuedLessonChange, Register, queued_prefix
 from lms_desktop.client.queued_edits import remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, LessonKey, Mark, StudentMark
+from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, Mark, StudentMark
 from lms_desktop.school.records import get_records, record_label
 from lms_desktop.school.schema import Number, Numbers, Timestamp, length_range
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Record

@@ -8,7 +8,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from lms_desktop.school.attendance.attendance import LessonAction, LessonKey, Mark
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.school.attendance.attendance import LessonAction, Mark
 
 
 @dataclass(frozen=True, slots=True)

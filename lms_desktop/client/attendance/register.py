@@ -7,6 +7,7 @@ from datetime import date
 from fractions import Fraction
 from typing import Final, NamedTuple
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson, LessonSave, merge_saves
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.queued_edits import list_queued_edits
@@ -17,7 +18,6 @@ from lms_desktop.school.attendance.attendance import (
     MAX_LESSONS_PER_DAY,
     AttendeeRow,
     LessonChange,
-    LessonKey,
     Mark,
     list_attendees,
     list_lesson_changes,

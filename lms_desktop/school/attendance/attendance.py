@@ -3,9 +3,8 @@
 Each version of the record holds the marks that one save changed. `client.attendance.merging` combines them.
 """
 
-from datetime import date
 from enum import IntEnum
-from typing import Annotated, Any, Final, NamedTuple
+from typing import Annotated, Any, Final
 
 import msgspec
 
@@ -23,7 +22,9 @@ from lms_desktop.wire import MAX_ARRAY_ITEMS, Record
 MAX_LESSONS: Final = 10_000
 MAX_LESSONS_PER_DAY: Final = 99
 MAX_SAVES_PER_LESSON: Final = 200
-_SLOTS_PER_DAY: Final = MAX_LESSONS_PER_DAY + 1
+SLOTS_PER_DAY: Final = MAX_LESSONS_PER_DAY + 1
+"""A slot is a day's proleptic Gregorian ordinal times this, plus the lesson's number on that day."""
+_LAST_DAY: Final = 3_652_059  # 31 December 9999
 _IN_COURSE: Final = "course = ? AND type = ? AND assignment = 0 AND student = 0"
 
 
@@ -43,27 +44,6 @@ class LessonAction(IntEnum):
     MARK = 1
     DELETE = 2
     UNDO_DELETE = 3
-
-
-class LessonKey(NamedTuple):
-    """A day in the school's time zone, and a lesson's number on that day, from 1.
-
-    It determines the record's slot, so teachers who cannot reach each other still mark the same lesson.
-    """
-
-    day: date
-    number: int = 1
-
-    @property
-    def slot(self) -> int:
-        """The slot of the lesson's record. Slots sort like keys."""
-        return self.day.toordinal() * _SLOTS_PER_DAY + self.number
-
-    @classmethod
-    def from_slot(cls, slot: int) -> "LessonKey":
-        """Invert `slot`."""
-        ordinal, number = divmod(slot, _SLOTS_PER_DAY)
-        return cls(date.fromordinal(ordinal), number)
 
 
 class StudentMark(Record):
@@ -98,9 +78,9 @@ class LessonChange(RecordContent):
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
         """Require a lesson's slot, and reject a save that would prune an earlier one with its marks."""
-        ordinal, number = divmod(command.slot, _SLOTS_PER_DAY)
+        ordinal, number = divmod(command.slot, SLOTS_PER_DAY)
         require(command.assignment is None, Outcome.INVALID)
-        require(number >= 1 and 1 <= ordinal <= date.max.toordinal(), Outcome.INVALID)
+        require(number >= 1 and 1 <= ordinal <= _LAST_DAY, Outcome.INVALID)
         sql = f"SELECT count(*) FROM school_records WHERE {_IN_COURSE} AND slot = ?"
         saves = select_int(db, sql, (command.course, cls.TYPE, command.slot))
         require(saves < MAX_SAVES_PER_LESSON, Outcome.TOO_MANY_LESSON_SAVES)

@@ -9,6 +9,7 @@ from functools import partial
 from PySide6.QtCore import QTimer
 
 from lms_desktop.client.attendance import marking
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.marking import MarkSheet
 from lms_desktop.client.attendance.merging import DisputedMark, Lesson
 from lms_desktop.client.attendance.register import (
@@ -23,7 +24,7 @@ from lms_desktop.client.attendance.signed_in import list_signed_in
 from lms_desktop.client.errors import ClientError
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, LessonKey, Mark
+from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.attendance.grid import RollEntry, RollGrid, mark_keys

@@ -14,6 +14,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.attendance import marking
 from lms_desktop.client.attendance.export import export_attendance
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
 from lms_desktop.client.attendance.register import (
     COUNTED_MARKS,
@@ -27,7 +28,7 @@ from lms_desktop.client.attendance.register import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.i18n import _
-from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, LessonKey, Mark
+from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.attendance.routes import lesson_route, lesson_title

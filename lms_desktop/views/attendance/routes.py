@@ -1,7 +1,7 @@
 """Links to attendance, and the names of lessons."""
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.i18n import _, format_long_date, format_short_date
-from lms_desktop.school.attendance.attendance import LessonKey
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.views.screen.page import Route
 

@@ -6,8 +6,9 @@ from itertools import permutations
 
 import pytest
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import DisputedMark, Lesson, LessonSave, merge_saves
-from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, LessonKey, Mark, StudentMark
+from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, Mark, StudentMark
 from lms_desktop.wire import encode
 
 KEY = LessonKey(date(2026, 9, 7))

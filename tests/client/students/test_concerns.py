@@ -9,6 +9,7 @@ from msgspec.structs import replace as replace_fields
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.scaling import UNSCALED
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import AttendanceSummary
 from lms_desktop.client.gradebook.book import (
     Gradebook,
@@ -20,7 +21,7 @@ from lms_desktop.client.gradebook.book import (
 )
 from lms_desktop.client.students.concerns import Concerns, FallingTotal, find_concerns, list_missing_work
 from lms_desktop.client.submissions.scores import Score
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
 from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.deadlines import DAY, to_local

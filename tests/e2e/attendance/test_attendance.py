@@ -10,6 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from lms_desktop.client.attendance.export import export_attendance
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.marking import blank_sheet, load_unsaved_sheets, save_marks
 from lms_desktop.client.attendance.merging import DisputedMark, Lesson
 from lms_desktop.client.attendance.register import (
@@ -33,7 +34,7 @@ from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
-from lms_desktop.school.attendance.attendance import LessonChange, LessonKey, Mark
+from lms_desktop.school.attendance.attendance import LessonChange, Mark
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.records import list_records
 from tests.e2e.lab import Classroom, sign_in

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course, extensions, staff
@@ -19,7 +20,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.client.students.concerns import Concerns, FallingTotal
 from lms_desktop.client.students.profile import load_student_profile
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.courses.courses import Course

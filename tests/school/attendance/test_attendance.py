@@ -2,13 +2,13 @@
 
 from datetime import date, timedelta
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import LessonSave, merge_saves
 from lms_desktop.client.attendance.register import Register, to_attendees
 from lms_desktop.school.attendance.attendance import (
     MAX_SAVES_PER_LESSON,
     LessonAction,
     LessonChange,
-    LessonKey,
     Mark,
     list_attendees,
     list_lesson_changes,

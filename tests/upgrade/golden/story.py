@@ -18,6 +18,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client import records
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.cohorts import cohorts, year_end
@@ -56,7 +57,7 @@ from lms_desktop.demo.school import submit_file, wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.audit.audit import Checkpoint
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementSeen
 from lms_desktop.school.courses.assignments import Assignment, AssignmentSeen, SubmissionType, TopicMode

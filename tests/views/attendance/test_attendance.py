@@ -10,12 +10,13 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from pytestqt.qtbot import QtBot
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.marking import blank_sheet, save_marks
 from lms_desktop.client.attendance.register import Register, load_register, school_today
 from lms_desktop.client.courses.course import archive_course, list_courses
 from lms_desktop.client.files.csv_export import parse_exported_csv
 from lms_desktop.i18n import set_language
-from lms_desktop.school.attendance.attendance import LessonKey, Mark
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.views.attendance.grid import RollEntry, RollGrid
 from lms_desktop.views.screen.page import Route
 from tests.support.attendance import enrol_class, mark_lesson
