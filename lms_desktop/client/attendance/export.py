@@ -6,7 +6,7 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
 from lms_desktop.client.attendance.register import COUNTED_MARKS, Attendee, Register, mark_label
 from lms_desktop.client.files.csv_export import Cell, save_csv
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, format_decimal
 
 
 async def export_attendance(register: Register, path: Path) -> Path:
@@ -17,7 +17,7 @@ async def export_attendance(register: Register, path: Path) -> Path:
     rows = []
     for attendee, summary in register.student_totals():
         row: list[Cell] = [attendee.name, attendee.username, *map(summary.count, COUNTED_MARKS)]
-        row.append(summary.percent)
+        row.append(None if summary.percent is None else format_decimal(summary.percent / 100, 2))
         row += [_cell(attendee, lesson) for lesson in lessons]
         rows.append(row)
     return await save_csv(path, headings, rows)

@@ -7,6 +7,7 @@ from datetime import date
 from fractions import Fraction
 from typing import Final, NamedTuple
 
+from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson, LessonSave, merge_saves
 from lms_desktop.client.errors import CannotDecryptError
@@ -75,8 +76,8 @@ class AttendanceSummary:
 
     @property
     def percent(self) -> int | None:
-        """`rate` in whole per cent, rounded down so that only full attendance gives 100."""
-        return None if self.rate is None else int(self.rate * 100)
+        """`rate` in hundredths of a per cent."""
+        return None if self.rate is None else to_percent(self.rate, 1)
 
     def count(self, mark: Mark | None) -> int:
         """Return the total for one of `COUNTED_MARKS`."""

@@ -27,6 +27,7 @@ from lms_desktop.client.attendance.register import (
 )
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.gradebook.explanation import format_percent
 from lms_desktop.i18n import _
 from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
 from lms_desktop.school.courses.courses import CourseRow
@@ -76,11 +77,6 @@ def _count_column(mark: Mark | None) -> Column[StudentTotals]:
 def _student_name(row: StudentTotals) -> str:
     name = row.attendee.name
     return _("{name} (left)").format(name=name) if row.attendee.has_left else name
-
-
-def _rate_text(row: StudentTotals) -> str:
-    percent = row.summary.percent
-    return "–" if percent is None else _("{number}%").format(number=percent)
 
 
 class AddLessonDialog(Dialog):
@@ -159,7 +155,7 @@ class AttendancePage(Page):
             Column(_("Student"), _student_name, presorted=True, link=student_link(self.context, student_of)),
             Column(
                 _("Attendance"),
-                _rate_text,
+                lambda row: format_percent(row.summary.percent),
                 NUMBER_WIDTH,
                 right=True,
                 key=lambda row: (row.summary.rate is None, row.summary.rate or 0),

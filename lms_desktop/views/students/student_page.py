@@ -6,7 +6,6 @@ from functools import partial
 
 from PySide6.QtWidgets import QLayout, QWidget
 
-from lms_desktop.assessment.totals import to_percent
 from lms_desktop.client.attendance.register import AttendanceSummary, mark_label
 from lms_desktop.client.formatting import format_day, format_due, format_time_ago, now_ms
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
@@ -209,7 +208,7 @@ def _build_figures(standing: CourseStanding) -> list[QWidget]:
         figures.append(_build_figure(_("Missing"), str(len(standing.missing))))
     attendance = standing.attendance
     if attendance is not None and (attendance.marked or attendance.unresolved):
-        rate = format_percent(None if attendance.rate is None else to_percent(attendance.rate, 1))
+        rate = format_percent(attendance.percent)
         figures.append(_build_figure(_("Attendance"), rate))
     return figures
 

@@ -193,7 +193,7 @@ async def test_erasure_hides_one_students_marks_even_if_they_are_saved_later(
     _headings, *rows = parse_exported_csv(exported.read_text("utf-8-sig"))
     assert [row[2:] for row in rows] == [
         ["0", "0", "0", "0", "0", "", "Unmarked", "Unmarked"],
-        ["0", "2", "0", "0", "0", "100", "Late", "Late"],
+        ["0", "2", "0", "0", "0", "100.00", "Late", "Late"],
     ]
     await mark_lesson(teacher, classroom.course, key, {mia: Mark.PRESENT})
     assert (await load_attendance(teacher, course=classroom.course))[mia].present == 1

@@ -155,15 +155,15 @@ def test_a_past_lesson_is_added_exported_deleted_and_restored(
     rows = parse_exported_csv((tmp_path / "attendance.csv").read_text("utf-8-sig"))
     assert [row[-2:] for row in rows] == [
         ["Attendance (%)", day.isoformat()],
-        ["100", "Present"],
-        ["0", "Absent"],
+        ["100.00", "Present"],
+        ["0.00", "Absent"],
         ["", "Excused"],
     ]
     omar.find("attendance.lessons").selectRow(0)
     omar.press("attendance.delete")
     omar.wait_for_text("No lessons yet")
     omar.press("toast.action")
-    assert [row.summary.percent for row in omar.find("attendance.students").rows.rows] == [100, 0, None]
+    assert [row.summary.percent for row in omar.find("attendance.students").rows.rows] == [10_000, 0, None]
 
     omar.run(archive_course(omar.page.session, course=course))
     omar.settle()
