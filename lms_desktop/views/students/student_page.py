@@ -6,7 +6,7 @@ from functools import partial
 
 from PySide6.QtWidgets import QLayout, QWidget
 
-from lms_desktop.client.attendance.register import AttendanceSummary, mark_label
+from lms_desktop.client.attendance.register import COUNTED_MARKS, AttendanceSummary, mark_label
 from lms_desktop.client.formatting import format_day, format_due, format_time_ago, now_ms
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
 from lms_desktop.client.gradebook.terms import term_name
@@ -15,7 +15,6 @@ from lms_desktop.client.students.attention import ATTENTION_CHANGES
 from lms_desktop.client.students.concerns import MissingWork
 from lms_desktop.client.students.profile import CourseStanding, StudentProfile, load_student_profile
 from lms_desktop.i18n import _
-from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.outcomes import Changes
@@ -208,8 +207,7 @@ def _build_figures(standing: CourseStanding) -> list[QWidget]:
         figures.append(_build_figure(_("Missing"), str(len(standing.missing))))
     attendance = standing.attendance
     if attendance is not None and (attendance.marked or attendance.unresolved):
-        rate = format_percent(attendance.percent)
-        figures.append(_build_figure(_("Attendance"), rate))
+        figures.append(_build_figure(_("Attendance"), format_percent(attendance.percent)))
     return figures
 
 
@@ -218,13 +216,7 @@ def _build_figure(caption: str, value: str) -> QWidget:
 
 
 def _count_marks(attendance: AttendanceSummary) -> str:
-    counts = {
-        Mark.PRESENT: attendance.present,
-        Mark.LATE: attendance.late,
-        Mark.ABSENT: attendance.absent,
-        Mark.EXCUSED: attendance.excused,
-        None: attendance.unresolved,
-    }
+    counts = {mark: attendance.count(mark) for mark in COUNTED_MARKS}
     text = _("{mark}: {count}")
     return "  ·  ".join(
         text.format(mark=mark_label(mark), count=count) for mark, count in counts.items() if count

@@ -6,6 +6,7 @@ from typing import Any
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtTest import QTest
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.terms import new_term, save_terms
@@ -13,10 +14,12 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.students.student_page import StudentPage
+from tests.support.attendance import mark_lesson
 from tests.views.actor import Actor
 from tests.views.school import open_session
 
@@ -67,6 +70,9 @@ def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
     QTest.keyClick(omar.page.table, Qt.Key.Key_Return)
     omar.wait_for_text(format_total(book.scheme, line.percent))
     assert "First term" in omar.visible_text()
+    absence = {line.student: Mark.ABSENT}
+    omar.run(mark_lesson(omar.window.session, book.course.course, LessonKey(today), absence))
+    omar.wait_for_text("Absent: 1")
 
     omar.press("student.message")
     omar.find("new_message.text").setPlainText("Where is your lab report?")

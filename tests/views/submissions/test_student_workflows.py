@@ -315,7 +315,7 @@ def test_search_palette_navigates_by_keyboard(open_app, username: str, query: st
 
 @pytest.mark.parametrize(
     ("username", "query", "route_name"),
-    [("mia", "omar", "course"), ("omar", "mia l", "course"), ("ines", "mia l", "people")],
+    [("mia", "omar", "course"), ("omar", "mia l", "student_page"), ("ines", "mia l", "people")],
 )
 def test_search_palette_finds_people(open_app, username: str, query: str, route_name: str) -> None:
     actor: Actor = open_app("B").sign_in(username)
@@ -323,10 +323,20 @@ def test_search_palette_finds_people(open_app, username: str, query: str, route_
     palette = actor.dialog("palette")
     actor.wait_until(lambda: palette._entries)
     palette.field.setText(query)
-    actor.wait_until(lambda: palette.selected is not None and palette.selected.icon_name == "people")
+    actor.wait_until(
+        lambda: palette.selected is not None and palette.selected.icon_name in ("people", "person")
+    )
     palette.submit()
     actor.wait_until_closed("palette")
     assert actor.window.shell._route.name == route_name
+    if username == "omar":
+        actor.settle()
+        (people_link, *_others) = [
+            link
+            for link in actor.page.findChildren(QPushButton)
+            if link.objectName().startswith("student.people.")
+        ]
+        actor.press(people_link.objectName())
     if username != "mia":
         table = actor.page.table
         actor.wait_until(lambda: table.selected_row() is not None)
