@@ -24,6 +24,7 @@ from typing import TypeVar
 from lms_desktop import config
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.report_cards.checking import CardVerdict, check_file
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.node.errors import DataVersionError, NodeError
 from lms_desktop.node.ledger.client_sessions import CommandKey, FinalOutcome, recorded_outcome
@@ -394,6 +395,8 @@ def _verify_grade_report(content: bytes, data: Path) -> int:
         if not report.covers(content):
             print(_("This report is INVALID. It was changed after it was signed."))
             return EXIT_INVALID
+        if report.code:
+            return _verify_report_card(content, data)
         confirmation = _read_ledger(data, partial(_check_report_signer, report))
     except UnverifiableError as problem:
         print(_("Cannot verify the report. {problem}").format(problem=problem), file=sys.stderr)
@@ -405,6 +408,16 @@ def _verify_grade_report(content: bytes, data: Path) -> int:
         print("".join(char if char.isprintable() else " " for char in f"  {label:<12}  {value}"))
     print(f"\n{confirmation}")
     return EXIT_VALID
+
+
+def _verify_report_card(content: bytes, data: Path) -> int:
+    check = _read_ledger(data, lambda ledger, _complete: check_file(ledger.query, content))
+    if check.seal is not None:
+        print(f"{check.student}, {check.group}, {check.term_name}")
+    print(check.message)
+    if check.verdict is CardVerdict.UNKNOWN:
+        return EXIT_UNVERIFIABLE
+    return EXIT_VALID if check.verdict is CardVerdict.GENUINE else EXIT_INVALID
 
 
 async def _check_report_signer(

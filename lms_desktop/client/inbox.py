@@ -28,6 +28,7 @@ from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.messages.threads import list_unanswered_threads
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
+from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import find_conflicting_version
 from lms_desktop.client.submissions.student_assignment import load_unseen_assignments
@@ -89,6 +90,7 @@ class InboxKind(StrEnum):
 
     FEEDBACK = "feedback"
     MESSAGE = "message"
+    REPORT_CARD = "report_card"
     REPLY = "reply"
     TOPIC_REPLY = "topic_reply"
     REPORTED_POSTS = "reported_posts"
@@ -151,6 +153,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
             *_student_items(overview),
             *await _assignment_items(session, [*overview.due, *overview.practice, *overview.topics]),
             *await _topic_reply_items(session),
+            *await _report_card_items(session),
             *await _submission_conflict_items(session),
             *await _quarantined_save_items(session),
         ]
@@ -311,6 +314,15 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
         *returned,
         *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
         *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
+    ]
+
+
+async def _report_card_items(session: Session) -> list[InboxItem]:
+    kind = InboxKind.REPORT_CARD
+    title = _("Your report card is ready")
+    return [
+        InboxItem(kind, (kind, row.item), title, session.school, row.released_at or 0, row.slot, row.course)
+        for row in await list_new_cards(session, await session.now_ms())
     ]
 
 

@@ -188,7 +188,8 @@ async def prepare_save(  # noqa: PLR0913
         reader = await session.decryptor.student_recipient(student)
     groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
     if readers is Readers.OTHER_COURSE:
-        groups[slot] = await session.decryptor.staff_recipient(slot)
+        other = content.reading_course(slot)
+        groups[other] = await session.decryptor.staff_recipient(other)
     secret = await _autosave_secret(session, course, assignment) if readers is Readers.EVERYONE else None
     command = OwnRecordSave if student == session.person.number else RecordSave
 

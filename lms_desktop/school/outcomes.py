@@ -105,6 +105,7 @@ class Outcome(IntEnum):
     UNKNOWN_COHORT = 360
     TOO_MANY_COHORTS = 361
     COHORT_FULL = 362
+    NO_TUTOR_GROUP = 240
     SUBMISSION_TOO_LARGE = 112
     UNKNOWN_SECTION = 113
     PLAN_FULL = 430
@@ -331,6 +332,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.UNKNOWN_COHORT: N_("This class no longer exists."),
     Outcome.TOO_MANY_COHORTS: N_("The school has too many classes. Delete those of earlier years."),
     Outcome.COHORT_FULL: N_("There are too many students in this class. Split it into smaller classes."),
+    Outcome.NO_TUTOR_GROUP: N_("The student's tutor group has changed. Ask an administrator to check it."),
     Outcome.NOT_A_QUIZ: N_("This assignment is not a quiz."),
     Outcome.NOT_FOR_QUIZZES: N_("This assignment is a quiz. Open it and start an attempt."),
     Outcome.NOT_IN_SITTING: N_("This exam is not open for you. Ask your instructor to start it."),

@@ -99,7 +99,7 @@ class Readers(Enum):
     WITH_GRADE = auto()
     """Like `RELEASED`, and releasing the student's grade for the assignment releases it too."""
     OTHER_COURSE = auto()
-    """The instructors of the course whose ID is the slot. That course must be active, instead of its own."""
+    """The instructors of its `RecordContent.reading_course`, which must be active instead of its own."""
     EVERYONE = auto()
     """It is as public as an assignment's instructions. For a draft, that is once it is published."""
 
@@ -161,6 +161,15 @@ class RecordContent(ItemPlaintext):
     @classmethod
     def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
         """Apply further rules to a save, raising `RuleViolationError` to reject it. It must not write."""
+
+    def reading_course(self, slot: int) -> int:
+        """Return the course that a `Readers.OTHER_COURSE` record is for. By default, its ID is the slot."""
+        return slot
+
+    @classmethod
+    def allowed_reading_course(cls, db: Database, address: "RecordAddress") -> int:
+        """Return the only `reading_course` that nodes accept. It may reject the save, like `validate`."""
+        return address.slot
 
 
 def record_label(record_type: str) -> str:
@@ -411,8 +420,9 @@ def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave
     require((command.disclosed_key is not None) == (policy.readers is Readers.EVERYONE), Outcome.WRONG_KEY)
     validate_encrypted_item(db, command.course, command.student or 0, content)
     if policy.readers is Readers.OTHER_COURSE:
-        require([key.group for key in command.groups] == [command.slot], Outcome.WRONG_KEY)
-        generation = select_int(db, "SELECT generation FROM school_courses WHERE course = ?", (command.slot,))
+        other = RECORD_TYPES[command.type].allowed_reading_course(db, command.address)
+        require([key.group for key in command.groups] == [other], Outcome.WRONG_KEY)
+        generation = select_int(db, "SELECT generation FROM school_courses WHERE course = ?", (other,))
         require(command.groups[0].wrapped_key.key <= generation, Outcome.WRONG_GENERATION)
         return
     require(not command.groups or policy.readers is Readers.ASSISTANTS, Outcome.FOR_STAFF_ONLY)
@@ -474,8 +484,10 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     policy = RECORD_TYPES[command.type].POLICY
     address = command.address
     require(policy.since <= active_rules_version(db), Outcome.UNKNOWN_KIND)
-    if not policy.allows_archived:
-        require_active_course(db, command.slot if policy.readers is Readers.OTHER_COURSE else command.course)
+    if policy.readers is Readers.OTHER_COURSE:
+        require_active_course(db, RECORD_TYPES[command.type].allowed_reading_course(db, address))
+    elif not policy.allows_archived:
+        require_active_course(db, command.course)
     _require_writer(db, policy, address, ctx)
     _validate_address(db, policy, command)
     _validate_recipients(db, policy, command)
@@ -632,7 +644,7 @@ def get_stable_id(db: Database, course: int, assignment: int) -> list[StableIdRo
 
 
 # A teaching assistant gets their group's key in place of the course's.
-_RECORDS = f"""
+RECORDS_SQL = f"""
 SELECT d.*, {ITEM_COLUMNS}, ei.author, ei.client_session, ei.seq, ei.timestamp, p.name AS author_name,
     coalesce(g.recipient, ei.staff_group) AS staff_group, coalesce(g.key, ei.staff_key) AS staff_key,
     coalesce(g.wrapped_key, ei.staff_wrapped_key) AS staff_wrapped_key
@@ -688,7 +700,7 @@ def list_records(  # noqa: PLR0913
             SELECT 1 FROM school_item_recipients r WHERE r.item = v.item AND r.recipient = :recipient)
             AND v.assignment NOT IN (SELECT stable_id FROM school_drafts WHERE course = :course)"""
     grouping = "v.item" if history else "v.assignment, v.student, v.slot"
-    sql = f"""{_RECORDS} WHERE ei.staff_wrapped_key <> x'00' AND d.item IN (SELECT item FROM (
+    sql = f"""{RECORDS_SQL} WHERE ei.staff_wrapped_key <> x'00' AND d.item IN (SELECT item FROM (
         SELECT v.item, max(v.position) FROM school_records v WHERE {where} GROUP BY {grouping}))
         ORDER BY d.position"""
     params = {**filters, "reader": reader, "recipient": EVERYONE if is_public else reader, "group": group}
@@ -701,7 +713,7 @@ def list_stranded_records(db: Database, course: int) -> list[RecordRow]:
 
     That happens if a computer that has not seen the school adopt rules version 2 edits or publishes a draft.
     """
-    sql = f"""{_RECORDS} WHERE d.item IN (
+    sql = f"""{RECORDS_SQL} WHERE d.item IN (
             SELECT item FROM school_item_recipients WHERE recipient = {EMBARGOED} AND wrapped_key <> x'00')
         AND d.assignment IN (SELECT stable_id FROM school_assignments WHERE course = :course)
         AND NOT EXISTS (SELECT 1 FROM school_records v WHERE v.position > d.position
@@ -717,6 +729,6 @@ def get_records(db: Database, items: Numbers, other_course: int = 0) -> list[Rec
     Args:
         other_course: Return the keys of this course's instructors instead. See `Readers.OTHER_COURSE`.
     """
-    sql = f"{_RECORDS} WHERE d.item IN (SELECT value FROM json_each(:items)) ORDER BY d.position"
+    sql = f"{RECORDS_SQL} WHERE d.item IN (SELECT value FROM json_each(:items)) ORDER BY d.position"
     params = {"items": msgspec.json.encode(items).decode(), "recipient": EVERYONE, "group": other_course}
     return fetch_rows(RecordRow, db.execute(sql, params))

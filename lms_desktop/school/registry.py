@@ -45,6 +45,7 @@ from lms_desktop.school.quizzes import (
     quiz_records,  # noqa: F401
     quizzes,  # noqa: F401
 )
+from lms_desktop.school.report_cards import cards, term_reports, tutor_groups  # noqa: F401
 from lms_desktop.school.submissions import (
     attempt_times,  # noqa: F401
     receipt_verification,  # noqa: F401

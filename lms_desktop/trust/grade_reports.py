@@ -13,13 +13,17 @@ from msgspec import Meta
 
 from lms_desktop.trust.primitives import domain_tag
 from lms_desktop.trust.signed import SignedRecord
-from lms_desktop.wire import Hash, Number, WireError
+from lms_desktop.wire import Count, Hash, Number, Since, WireError
 
 REPORT_MARKER: Final = b"%LMS-GRADE-REPORT "
 
 
 class GradeReport(SignedRecord):
-    """The signed part of a report. `summary` repeats the (label, value) lines at the top of the PDF."""
+    """The signed part of a report. `summary` repeats the (label, value) lines at the top of the PDF.
+
+    Attributes:
+        code: A report card's code, or 0 for the report of a single course.
+    """
 
     TAG = domain_tag("grade-report")
 
@@ -27,6 +31,7 @@ class GradeReport(SignedRecord):
     course: Number
     pdf_sha256: Hash
     summary: Annotated[tuple[tuple[str, str], ...], Meta(max_length=16)]
+    code: Annotated[Count, Since(2)] = 0
 
     @classmethod
     def extract(cls, file: bytes) -> Self:

@@ -28,7 +28,9 @@ from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.messages import sending, threads
-from lms_desktop.client.records import save_record
+from lms_desktop.client.records import release_records, save_record
+from lms_desktop.client.report_cards.class_cards import load_card_sheet
+from lms_desktop.client.report_cards.signing import sign_cards
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.tutor import tutor
@@ -69,6 +71,8 @@ from tests.support.discussions import add_topic
 from tests.support.exams import open_exam
 from tests.support.images import png
 from tests.support.polling import eventually
+from tests.support.report_cards import add_tutor_group, issue_all
+from tests.support.terms import define_terms
 
 UNLIMITED = Rate(10**9, 1)
 SECRET = "Confidential"
@@ -206,6 +210,15 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     ids += section.record_id, draft.record_id, quiz.assignment, work.submission, *(row.grade for row in marks)
     manifests = [quiz.manifest, work.manifest, *(files.manifest for files in file_sets if files)]
     manifests += [row.manifest for file in feedback for row in await staff.query(get_grade_file, file)]
+    group = await add_tutor_group(room.admin, staff, room.students)
+    term, *_later = await define_terms(room.admin)
+    await issue_all(staff, room.course, term)
+    sheet = await load_card_sheet(staff, course=group, term=term)
+    signed = await sign_cards(staff, sheet, sheet.lines)
+    await release_records(
+        staff, [card.row for line, card in signed.cards if line.student == classmate.person.number]
+    )
+    manifests += [card.content.blob.manifest for _line, card in signed.cards]
     chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
     topics, topic_secrets = await plant_posts(room)
     ids += topics
@@ -231,6 +244,7 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
         "transport key": machine.curve_public,
         "staff's key": (await load_overrides(staff)).history[0].row.staff_wrapped_key,
         **{f"grade of {row.student}": encode(row.grade) for row in marks},
+        **{f"card of {line.student}": card.row.commitment for line, card in signed.cards},
         **{f"blob {index}": digest for index, digest in enumerate(manifests + chunks)},
     }
     return ids, [*manifests, *chunks, work.client_session], secrets

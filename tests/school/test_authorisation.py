@@ -125,6 +125,7 @@ from lms_desktop.school.quizzes.quizzes import (
     SittingStart,
 )
 from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
+from lms_desktop.school.report_cards.tutor_groups import TutorGroupSet
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission, SubmissionAccept, SubmissionWithdraw
@@ -183,6 +184,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CohortSave: ("administrator",),
     CohortDelete: ("administrator",),
     YearEnd: ("administrator",),
+    TutorGroupSet: ("administrator",),
     TermsSave: ("administrator",),
     CohortLink: STAFF_AND_ADMINISTRATOR,
     CourseEnrol: STAFF_AND_ADMINISTRATOR,
@@ -384,6 +386,7 @@ def _build_scenario() -> Scenario:
         ),
         CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
         CohortSave(cohort, "8A", (classroom.ann,), ()),
+        TutorGroupSet(cohort, course),
         CohortDelete(cohort),
         YearEnd((course,), True),
         TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)),

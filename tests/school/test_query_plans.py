@@ -15,6 +15,7 @@ from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
 from lms_desktop.school.messages import threads
 from lms_desktop.school.quizzes import quizzes
+from lms_desktop.school.report_cards import cards, term_reports, tutor_groups
 from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
 from lms_desktop.school.tutor import tutor
 
@@ -45,6 +46,10 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (listing.list_topic_reviews, (1,)),
     (listing.list_unread_topic_replies, (1,)),
     (listing.list_rejected_posts, (1, 1)),
+    (tutor_groups.list_tutees, (1,)),
+    (term_reports.list_received_reports, (1, 1)),
+    (cards.list_released_cards, (1,)),
+    (cards.list_later_seals, (1, 1)),
     (tutor.list_tutor_settings, (1,)),
     (tutor.get_tutor_policy, (1, 1, 1)),
     (tutor.list_course_exchanges, (1, 1, 0)),

@@ -74,6 +74,7 @@ from tests.screens.item_bank import item_bank_screens
 from tests.screens.materials import material_screens
 from tests.screens.programming import programming_screens
 from tests.screens.quiz_results import quiz_result_screens
+from tests.screens.report_cards import report_card_screens
 from tests.screens.student import (
     catching_up_screen,
     feedback_file_screens,
@@ -534,6 +535,7 @@ async def capture_all(
                 camera = Camera(folder / scheme, wanted, size)
                 await quiz_result_screens(camera, school)
                 await discussion_screens(camera, school)
+                await report_card_screens(camera, school)
                 paths += camera.taken
         finally:
             await asyncio.to_thread(school.close)

@@ -145,6 +145,7 @@ async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> No
     await capture.capture_attempt(inspector, school)
     await capture.quiz_result_screens(inspector, school)
     await capture.discussion_screens(inspector, school)
+    await capture.report_card_screens(inspector, school)
 
 
 @pytest.mark.usefixtures("cluster", "tutor_host")

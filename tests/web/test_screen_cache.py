@@ -12,6 +12,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.messages.sending import message_students
+from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.gateway.admission import Admission
@@ -29,7 +30,9 @@ from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment, submit_file
 from tests.support.exams import open_exam
 from tests.support.polling import eventually
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.small_school.rubric import grade_sample
+from tests.support.terms import define_terms
 from tests.web.test_app import ESSAY, MemoryStorage, Phone, with_phone
 from tests.web.test_screens import Tab
 
@@ -46,12 +49,14 @@ SECRETS = (
     "Field trip",
     "See me at noon",
     "sent you a message",
+    "Your report card is ready",
+    "Rarely listens",
 )
 """Texts that the page shows after `plant_secrets`, and must never store."""
 
 
 async def plant_secrets(classroom: Classroom, folder: Path) -> int:
-    """Give the first student a grade, overrides, an announcement and a message. Return the graded work."""
+    """Give the first student a grade, overrides, news, a message and a card. Return the graded work."""
     staff = classroom.instructor
     student = classroom.students[0]
     graded = await new_assignment(classroom)
@@ -77,6 +82,10 @@ async def plant_secrets(classroom: Classroom, folder: Path) -> int:
     await message_students(
         staff, course=classroom.course, students=[student.person.number], text="See me at noon"
     )
+    group = await add_tutor_group(classroom.admin, staff, [student])
+    term, *_later = await define_terms(classroom.admin)
+    await issue_all(staff, classroom.course, term, {student: ReportText("", "Rarely listens")})
+    await release_all(staff, group, term)
     return graded
 
 

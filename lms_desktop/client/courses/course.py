@@ -74,6 +74,7 @@ from lms_desktop.school.courses.sections import SectionRow, list_sections
 from lms_desktop.school.machines.lifecycle import get_school
 from lms_desktop.school.people.people import PersonRow, Role, list_people
 from lms_desktop.school.queries import Row
+from lms_desktop.school.report_cards.cards import ReportCard, get_card_course
 from lms_desktop.school.submissions.submission_status import (
     ProgressRow,
     SubmissionStatusRow,
@@ -204,6 +205,7 @@ class CourseHeader:
     instructors: tuple[str, ...]
     assisted_groups: tuple[str, ...]
     unread_announcements: int
+    has_report_cards: bool
 
 
 async def load_course_header(session: Session, course: int) -> CourseHeader:
@@ -216,6 +218,7 @@ async def load_course_header(session: Session, course: int) -> CourseHeader:
         tuple(member.name for member in await session.query(list_members, course) if member.staff),
         tuple(group.title for group in groups if session.person.number in group.assistants),
         sum(item.new for item in announcements),
+        row.is_staff and session.supports(ReportCard) and bool(await session.query(get_card_course, course)),
     )
 
 

@@ -81,13 +81,19 @@ async def save_reports(
     return [line.name for line in book.lines if line.unreadable]
 
 
-def merge_reports(paths: Iterable[Path]) -> bytes:
-    """Join saved reports into one unsigned PDF for a single print job. Blocks."""
+def merge_reports(files: Iterable[Path | io.BytesIO], *, is_duplex: bool = False) -> bytes:
+    """Join reports into one unsigned PDF for a single print job. Blocks.
+
+    Args:
+        is_duplex: Add blank pages, so that no two reports share a sheet.
+    """
     from pypdf import PdfWriter  # slow to import
 
     writer = PdfWriter()
     output = io.BytesIO()
-    for path in paths:
-        writer.append(path)
+    for file in files:
+        writer.append(file)
+        if is_duplex and len(writer.pages) % 2:
+            writer.add_blank_page()
     writer.write(output)
     return output.getvalue()

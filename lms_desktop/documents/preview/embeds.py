@@ -18,6 +18,8 @@ from lms_desktop.documents.preview.content import (
 )
 from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
 from lms_desktop.documents.preview.messages import (
+    BlockPages,
+    BlockPagesRequest,
     EmbedRequest,
     PreviewRequest,
     RenderedPage,
@@ -59,6 +61,12 @@ async def _request(request: PreviewRequest, response_type: Any) -> Any:
     encoded = msgspec.msgpack.encode(request)
     response = await asyncio.get_running_loop().run_in_executor(_shared.executor, _shared.call, encoded)
     return msgspec.msgpack.decode(response, type=response_type)
+
+
+async def render_block_pages(request: BlockPagesRequest) -> BlockPages:
+    """Lay out rich text as a PDF. Raises `ResourceLimitError` if the subprocess fails."""
+    pages: BlockPages = await _request(request, BlockPages)
+    return pages
 
 
 async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | None:

@@ -82,6 +82,21 @@ class ExportRequest(msgspec.Struct, tag=True):
     annotations: bytes
 
 
+class BlockPagesRequest(msgspec.Struct, tag=True):
+    """Lay out blocks of Qt rich text as a PDF, without a file. The response is a `BlockPages`."""
+
+    title: str
+    footer: str
+    blocks: list[str]
+
+
+class BlockPages(msgspec.Struct):
+    """A PDF, or else the characters that no font has."""
+
+    pdf: bytes
+    missing_glyphs: str = ""
+
+
 PreviewRequest = (
     OpenRequest
     | RenderRequest
@@ -93,6 +108,7 @@ PreviewRequest = (
     | EmbedRequest
     | ShrinkImageRequest
     | ExportRequest
+    | BlockPagesRequest
 )
 
 

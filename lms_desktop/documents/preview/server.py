@@ -13,6 +13,7 @@ from pypdfium2 import raw
 
 from lms_desktop.documents.preview.content import CodeBlock, Formula, FormulaImage, Markup
 from lms_desktop.documents.preview.messages import (
+    BlockPagesRequest,
     EmbedRequest,
     ExportRequest,
     OpenRequest,
@@ -62,6 +63,10 @@ def main(preload_suffix: str = "") -> int:
             from lms_desktop.documents.preview.image_render import shrink_image
 
             return shrink_image(request.data)
+        if isinstance(request, BlockPagesRequest):
+            from lms_desktop.documents.preview.block_pages import render_blocks
+
+            return render_blocks(request)
         if not isinstance(request, OpenRequest):
             return handler.handle(request)
         handler, file = None, request  # free the previous file's memory first

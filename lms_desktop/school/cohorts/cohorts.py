@@ -103,7 +103,7 @@ def _linked_courses(db: Database, cohort: int) -> tuple[int, ...]:
     return tuple(course for (course,) in db.execute(sql, (cohort,)))
 
 
-def _require_cohort(db: Database, cohort: int) -> tuple[str, int]:
+def require_cohort(db: Database, cohort: int) -> tuple[str, int]:
     """Return a cohort's title and the log index that set it."""
     sql = "SELECT title, position FROM school_cohorts WHERE cohort = ?"
     title, position = require_row(db, Outcome.UNKNOWN_COHORT, sql, (cohort,))
@@ -122,6 +122,12 @@ def _enrol(db: Database, course: int, people: Iterable[int], timestamp: int) -> 
     db.executemany(
         "INSERT INTO school_cohort_enrolments VALUES (?, ?)", [(course, student) for student in students]
     )
+
+
+def enrol_cohort(db: Database, cohort: int, course: int, timestamp: int) -> None:
+    """Link a cohort to a course and enrol its students."""
+    db.execute("INSERT OR IGNORE INTO school_cohort_courses VALUES (?, ?)", (cohort, course))
+    _enrol(db, course, cohort_members(db, cohort), timestamp)
 
 
 def _unenrol(db: Database, course: int, people: Iterable[int], timestamp: int) -> None:
@@ -149,7 +155,7 @@ def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -
         cohort = require_unused_id(db, "school_cohorts", "cohort", ctx)
     else:
         cohort = command.cohort
-        _require_cohort(db, cohort)
+        require_cohort(db, cohort)
     for person in command.added:
         role_of(db, person)
     before = set(cohort_members(db, cohort))
@@ -176,7 +182,7 @@ def _apply_cohort_save(db: Database, command: CohortSave, ctx: CommandContext) -
 @rule(CohortDelete, 361, N_("{who} tried to delete a class."), N_("{who} deleted the class “{subject}”."))
 def _apply_cohort_delete(db: Database, command: CohortDelete, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    title, position = _require_cohort(db, command.cohort)
+    title, position = require_cohort(db, command.cohort)
     for table in ("school_cohorts", "school_cohort_members", "school_cohort_courses"):
         db.execute(f"DELETE FROM {table} WHERE cohort = ?", (command.cohort,))
     return RuleResult((command.cohort,), Changes.PEOPLE, subject=title, subject_index=position)
@@ -192,14 +198,12 @@ def _apply_cohort_delete(db: Database, command: CohortDelete, ctx: CommandContex
 def _apply_cohort_link(db: Database, command: CohortLink, ctx: CommandContext) -> RuleResult:
     require_active_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
-    title, position = _require_cohort(db, command.cohort)
+    title, position = require_cohort(db, command.cohort)
     link = (command.cohort, command.course)
-    members = cohort_members(db, command.cohort)
     if command.linked:
-        db.execute("INSERT OR IGNORE INTO school_cohort_courses VALUES (?, ?)", link)
-        _enrol(db, command.course, members, ctx.timestamp)
+        enrol_cohort(db, command.cohort, command.course, ctx.timestamp)
     elif db.execute("DELETE FROM school_cohort_courses WHERE cohort = ? AND course = ?", link).rowcount:
-        _unenrol(db, command.course, members, ctx.timestamp)
+        _unenrol(db, command.course, cohort_members(db, command.cohort), ctx.timestamp)
     return RuleResult(
         (*link, command.linked),
         Changes.COURSES,

@@ -13,6 +13,7 @@ from lms_desktop.school.home_access.devices import DeviceKind
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.queries import QUERIES, Row, query
 from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
+from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.schema import Database, Hash, Number, length_range
 from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, decode, encode
@@ -97,7 +98,7 @@ class BlobUseRow(Row):
 
 @query
 def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifest: bytes) -> list[BlobUseRow]:
-    """Return where a student sees a blob: in current course content, their submissions or their feedback."""
+    """Return where a student sees a blob: in current course content, or their own work, feedback or card."""
     sql = """
         WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
         SELECT item.course, item.assignment FROM (
@@ -113,9 +114,12 @@ def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifes
         WHERE s.student = :student AND s.attempt IS NULL AND i.manifest = :manifest
         UNION SELECT 0, assignment FROM school_grade_files f
         CROSS JOIN school_submission_status t USING (student, assignment)
-        WHERE f.student = :student AND f.manifest = :manifest AND t.released NOT NULL"""
+        WHERE f.student = :student AND f.manifest = :manifest AND t.released NOT NULL
+        UNION SELECT 0, 0 FROM school_items i
+        CROSS JOIN school_item_recipients r ON r.item = i.item AND r.recipient = i.student
+        WHERE i.student = :student AND i.type = :card AND i.manifest = :manifest"""
     viewer = _viewer(db, student, permits)
-    uses = db.execute(sql, {"student": student, "manifest": manifest}).fetchall()
+    uses = db.execute(sql, {"student": student, "manifest": manifest, "card": ReportCard.TYPE}).fetchall()
     return [BlobUseRow(*use) for use in uses if viewer.sees(*use)]
 
 

@@ -15,10 +15,12 @@ from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_cohorts
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.people.people import list_people
+from lms_desktop.school.report_cards.tutor_groups import TutorGroupRow, TutorGroupSet, list_tutor_groups
+from lms_desktop.views.cohorts.tutor_group import TutorGroupDialog
 from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import button, hbox, label, named, relabel
+from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
@@ -39,10 +41,10 @@ async def confirm_departures(
 
 
 class _CohortListDialog(Dialog):
-    """A searchable table of classes. Subclasses supply its last column and add the actions."""
+    """A searchable table of classes. Subclasses supply its last columns and add the actions."""
 
     def __init__(
-        self, parent: QWidget, context: PageContext, name: str, hint: str, column: Column[CohortRow]
+        self, parent: QWidget, context: PageContext, name: str, hint: str, *columns: Column[CohortRow]
     ) -> None:
         super().__init__(parent, name, _("Classes"), _("&Done"), context.messages, width=680)
         self.context = context
@@ -59,7 +61,7 @@ class _CohortListDialog(Dialog):
                 Column(
                     _("Members"), lambda row: str(len(row.members)), 100, key=lambda row: len(row.members)
                 ),
-                column,
+                *columns,
             ],
             identity=lambda row: row.cohort,
         )
@@ -90,9 +92,12 @@ class CohortsDialog(_CohortListDialog):
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
         hint = _("To enrol a class in a course, open the course and choose People, then Classes.")
-        super().__init__(
-            parent, context, "classes", hint, Column(_("Courses"), self._format_courses, muted=True)
-        )
+        has_tutor_groups = context.session.supports(TutorGroupSet)
+        columns = [Column(_("Courses"), self._format_courses, muted=True)]
+        if has_tutor_groups:
+            columns.insert(0, Column(_("Tutor group"), self._format_tutor_group))
+        super().__init__(parent, context, "classes", hint, *columns)
+        self._tutor_groups: dict[int, TutorGroupRow] = {}
         self._course_titles: dict[int, str] = {}
         new = button(_("&New class ..."), "classes.new", icon_name="plus", on_click=lambda: self._open(None))
         self._edit = button(
@@ -104,7 +109,11 @@ class CohortsDialog(_CohortListDialog):
         self._delete = button(
             _("De&lete ..."), "classes.delete", icon_name="close", on_click=self._confirm_delete
         )
-        self.add(hbox(new, self._edit, self._delete, None))
+        self._tutor_group = button(
+            _("&Tutor group ..."), "classes.tutor_group", on_click=self._choose_tutor_group
+        )
+        set_visible(self._tutor_group, has_tutor_groups)
+        self.add(hbox(new, self._edit, self._tutor_group, self._delete, None))
         self.table.row_activated.connect(self._open)
         self.table.row_selected.connect(self._on_selected)
         self._on_selected(None)
@@ -114,13 +123,29 @@ class CohortsDialog(_CohortListDialog):
         self._course_titles = {
             row.course: row.content.title for row in await session.query(list_courses, session.person.number)
         }
+        if session.supports(TutorGroupSet):
+            self._tutor_groups = {
+                row.cohort: row for row in await session.query(list_tutor_groups) if not row.archived
+            }
         await super().load()
+
+    def _format_tutor_group(self, row: CohortRow) -> str:
+        group = self._tutor_groups.get(row.cohort)
+        return group.title if group else "–"
+
+    def _choose_tutor_group(self) -> None:
+        if (row := self.table.selected_row()) is not None:
+            group = self._tutor_groups.get(row.cohort)
+            dialog = TutorGroupDialog(self, self.context, row, group.course if group else None)
+            dialog.accepted.connect(self.refresh)
+            dialog.open()
 
     def _format_courses(self, row: CohortRow) -> str:
         return ", ".join(sorted(self._course_titles.get(course, "") for course in row.courses))
 
     def _on_selected(self, row: CohortRow | None) -> None:
         self._edit.setEnabled(row is not None)
+        self._tutor_group.setEnabled(row is not None)
         self._delete.setEnabled(row is not None)
 
     def _open(self, row: CohortRow | None) -> None:

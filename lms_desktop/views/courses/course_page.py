@@ -46,6 +46,9 @@ TABS = {
         lambda course: course.is_staff,
         LessonChange,
     ),
+    "report_cards": _Tab(
+        N_("Report cards"), "report_cards.class_page", "ReportCardsPage", lambda course: course.is_staff
+    ),
     "item_bank": _Tab(
         N_("Question bank"), "quizzes.bank.bank_page", "ItemBankPage", lambda course: course.is_staff
     ),
@@ -173,7 +176,10 @@ class CoursePage(Page):
             widget.setVisible(course.is_staff)
         self._ask.setVisible(self.session.person.role == Role.STUDENT and not course.archived)
         for index, (name, tab) in enumerate(TABS.items()):
-            self.tabs.setTabVisible(index, tab.is_visible(course) and self.session.supports(tab.requires))
+            applies = name != "report_cards" or header.has_report_cards
+            self.tabs.setTabVisible(
+                index, applies and tab.is_visible(course) and self.session.supports(tab.requires)
+            )
             unread = header.unread_announcements if name == "announcements" else 0
             self.tabs.setTabText(index, f"{_(tab.title)} ({unread})" if unread else _(tab.title))
         if not self._pages:

@@ -22,7 +22,8 @@ from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.gradebook.terms import describe_undecided, narrow_to_term
 from lms_desktop.client.grading.grades import preview_release
-from lms_desktop.i18n import N_, _
+from lms_desktop.client.report_cards.issuing import count_outdated
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.gradebook.grade_transfers import OfferRow
 from lms_desktop.school.messages.threads import StaffThreadCreate
@@ -111,6 +112,11 @@ class GradebookPage(Page, PlaceKeeper):
             on_click=lambda: self._edit_scheme(at_terms=True),
         )
         self._undecided = Banner("", "accent", self._choose_terms)
+        self._outdated_term: int | None = None
+        review = button(
+            _("Review"), "gradebook.outdated", on_click=lambda: self._open_term_grades(self._outdated_term)
+        )
+        self._outdated = Banner("", "warning", review)
         self._review = button(_("Review offers"), "gradebook.offers")
         self._offers = Banner("", "accent", self._review)
         self._empty = Card(
@@ -122,12 +128,22 @@ class GradebookPage(Page, PlaceKeeper):
             pill(_("Draft"), "warning"),
             pill(_("Needs grading"), "accent"),
             self._status,
-            FlowLayout(self._drafts, self._export_menu, self._more, self._release),
+            FlowLayout(self._drafts, self._export_menu, self._more, self._term_grades, self._release),
             stretch=3,
         )
         grid = vbox(self.table, self._empty)
         self.set_content(
-            wrap_layout(vbox(header, grid, self._undecided, self._offers, margins=(0, 8, 0, 12), stretch=1))
+            wrap_layout(
+                vbox(
+                    header,
+                    grid,
+                    self._outdated,
+                    self._undecided,
+                    self._offers,
+                    margins=(0, 8, 0, 12),
+                    stretch=1,
+                )
+            )
         )
 
     def _create_actions(self) -> None:
@@ -165,6 +181,11 @@ class GradebookPage(Page, PlaceKeeper):
         self._former.setObjectName("gradebook.more.former")
         self._former.setCheckable(True)
         self._former.toggled.connect(lambda _checked: self.refresh())
+        self._term_grades = button(
+            _("Term &grades"),
+            "gradebook.term_grades",
+            on_click=lambda: self._open_term_grades(self._period.currentData()),
+        )
         self._release = button(
             _("&Release ..."),
             "gradebook.release",
@@ -215,6 +236,7 @@ class GradebookPage(Page, PlaceKeeper):
         set_visible(self._empty, not book.lines)
         set_visible(self._release, not course.archived)
         self._remind_action.setVisible(self.session.supports(StaffThreadCreate) and not course.archived)
+        set_visible(self._term_grades, course.is_staff and bool(book.terms))
         for action in self._report_actions:
             action.setVisible(course.is_staff)
         for action in self._edit_actions:
@@ -293,6 +315,22 @@ class GradebookPage(Page, PlaceKeeper):
         self._show_status(_("Some of your changes will appear after syncing.") if is_behind else "")
         self.refresh_after(loader.due_dates)
         self._complete.set()
+        self.tasks.start(self._show_outdated(), key="outdated")
+
+    async def _show_outdated(self) -> None:
+        if not self._complete.is_set():  # The next load calls this again.
+            return
+        counts = await count_outdated(self.session, replace(self.table.rows.book, lines=self.table.rows.rows))
+        self._outdated_term = next((term.id for term in counts), None)
+        messages = (
+            ngettext(
+                "{n} issued grade for {term} is out of date.",
+                "{n} issued grades for {term} are out of date.",
+                n,
+            ).format(n=n, term=term.name)
+            for term, n in counts.items()
+        )
+        self._outdated.set_message(" ".join(messages), "warning")
 
     def _next_batch(self, size: int) -> list[GradebookLine]:
         """Return stale lines, starting at the top of the viewport."""
@@ -481,6 +519,9 @@ class GradebookPage(Page, PlaceKeeper):
         dialogs.GradeReportsDialog(
             self, self._course, folder / portable_name(book.title), term=term, then_print=then_print
         ).open()
+
+    def _open_term_grades(self, term: int | None) -> None:
+        self.context.navigate(Route("term_grades", self._course, _("Term grades"), term))
 
     def _open_cell(self) -> None:
         """Open a cell's submission or editor. The username opens the first ungraded submission."""

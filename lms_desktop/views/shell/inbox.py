@@ -34,6 +34,7 @@ VISIBLE_ROWS = 10
 KIND_LABELS = {
     InboxKind.FEEDBACK: (N_("Feedback"), "success"),
     InboxKind.MESSAGE: (N_("New message"), "accent"),
+    InboxKind.REPORT_CARD: (N_("Report card"), "success"),
     InboxKind.REPLY: (N_("New reply"), "accent"),
     InboxKind.TOPIC_REPLY: (N_("New reply"), "accent"),
     InboxKind.REPORTED_POSTS: (N_("Reported"), "danger"),
@@ -84,6 +85,7 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
         InboxKind.ASSIGNMENT: assignment,
         InboxKind.DISCUSSION: assignment,
         InboxKind.FEEDBACK: assignment,
+        InboxKind.REPORT_CARD: Route("report_card", item.number, _("Report card")),
         InboxKind.MATERIAL: Route("material", item.number, item.subtitle, item.course),
         InboxKind.ANNOUNCEMENT: Route(ANNOUNCEMENT_ROUTES[role]),
         InboxKind.MESSAGE: question,

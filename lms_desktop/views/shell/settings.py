@@ -22,6 +22,7 @@ from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.appearance import AppearanceRow
+from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
@@ -160,6 +161,7 @@ class SettingsPage(Page):
                         ),
                         gap=8,
                     ),
+                    *self._build_report_cards(),
                     Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
                     Card(
                         label(_("This computer"), "section"),
@@ -196,6 +198,20 @@ class SettingsPage(Page):
 
     async def _edit_terms(self) -> None:
         TermsDialog(self, self.context, await load_terms(self.session, deleted=True)).open()
+
+    def _build_report_cards(self) -> list[Card]:
+        if not self.session.supports(ReportCard):
+            return []
+        check = button(
+            _("Check a report card ..."), "settings.check_card", icon_name="shield", on_click=self._check_card
+        )
+        hint = label(_("Confirms that a PDF or a paper copy comes from this school."), "small", wrap=True)
+        return [Card(label(_("Report cards"), "section"), hint, hbox(check, None), gap=8)]
+
+    def _check_card(self) -> None:
+        from lms_desktop.views.report_cards.card_view import CheckCardDialog  # rarely needed
+
+        CheckCardDialog(self, self.context).open()
 
     def _build_access_cards(self) -> list[Card]:
         context = self.context

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 
 from lms_desktop.client.gradebook.explanation import format_total, summarize_term_totals
@@ -10,6 +11,7 @@ from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
 from lms_desktop.client.plan_labels import work_icon
+from lms_desktop.client.report_cards.own_cards import OwnCard, load_own_cards
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -27,13 +29,16 @@ from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
     Card,
+    MenuEntry,
     ScrollPage,
     button,
     clear_layout,
+    escape_mnemonics,
     hbox,
     label,
     list_row,
     make_splitter,
+    menu_button,
     vbox,
     wrap_layout,
 )
@@ -82,9 +87,11 @@ class GradesPage(Page):
         side.setMinimumWidth(MIN_SIDE_PANEL_WIDTH)
         panes = (wrap_layout(vbox(self.table, self._rewrap_banner, self._totals, gap=14, stretch=0)), side)
         splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 330], gap=16)
+        self._cards = hbox()
+        self._shown_cards: Sequence[OwnCard] = []
         content = wrap_layout(
             vbox(
-                label(_("Grades"), "display"),
+                hbox(label(_("Grades"), "display"), None, self._cards),
                 splitter,
                 gap=14,
                 margins=(24, 24, 24, 20),
@@ -98,6 +105,23 @@ class GradesPage(Page):
         self.show_grades(await api.load_own_grades(self.session))
         self._rewrap_banner.refresh()
         self.tasks.start(self._load_totals(), key="totals")
+        self._show_cards(await load_own_cards(self.session))
+
+    def _show_cards(self, cards: Sequence[OwnCard]) -> None:
+        entries: list[MenuEntry] = [
+            (
+                str(number),
+                "file",
+                escape_mnemonics(card.title),
+                partial(self.context.navigate, Route("report_card", card.row.slot, card.title)),
+            )
+            for number, card in enumerate(cards)
+        ]
+        if cards != self._shown_cards:
+            self._shown_cards = cards
+            clear_layout(self._cards)
+            if entries:
+                self._cards.addWidget(menu_button("grades.cards", _("&Report cards"), entries))
 
     async def _load_totals(self) -> None:
         courses = await self.session.query(list_courses, self.session.person.number, former=True)

@@ -436,6 +436,16 @@ class Table(QTableView, PlaceKeeper, Generic[Row]):
             self._restore_selection(place.selection)
         place.restore_view(self)
 
+    def set_columns(self, columns: Sequence[Column[Row]]) -> None:
+        """Replace the columns of a table that is not sortable, keeping the selection."""
+        selected_ids = {self._identity(row) for row in self.selected_rows()}
+        self.rows.beginResetModel()
+        self.rows.columns = tuple(columns)
+        self.rows.endResetModel()
+        self._widths = {}
+        self._restore_selection(selected_ids)
+        self._resize_columns()
+
     def update_rows(self, rows: Sequence[Row]) -> None:
         """Replace and repaint only these rows, matched by identity. Unknown rows are ignored."""
         self.rows.update_rows(rows)

@@ -12,6 +12,7 @@ from lms_desktop.client.formatting import (
     format_full_date,
     now_ms,
 )
+from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
 from lms_desktop.i18n import _, ngettext
@@ -68,7 +69,8 @@ async def show(app: App) -> Element:
         list_recent_announcements(session),
         session.query(list_unread_replies, student),
     )
-    outstanding, with_grades, quizzes = await asyncio.gather(
+    cards, outstanding, with_grades, quizzes = await asyncio.gather(
+        list_new_cards(session, now),
         session.query(list_outstanding_assignments, student, now, accommodations),
         session.query(list_graded_assignments, student, accommodations),
         _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
@@ -107,7 +109,8 @@ async def show(app: App) -> Element:
         if status.has_unread_grade
     ]
     unread = announcement_rows(session, (item for item in recent if item.new))
-    news = [*map(unread_row, replies[:MAX_NEW_MESSAGES]), *graded[:MAX_NEW_GRADES], *unread]
+    ready = [row(_("Your report card is ready"), "", link("report-card", new.slot), "file") for new in cards]
+    news = [*ready, *map(unread_row, replies[:MAX_NEW_MESSAGES]), *graded[:MAX_NEW_GRADES], *unread]
     count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")

@@ -51,11 +51,14 @@ from lms_desktop.web.elements import (
 from lms_desktop.web.rich_text import render_message
 from lms_desktop.web.screens.due import list_received
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files
+from lms_desktop.web.screens.report_cards import list_cards
 
 
 async def show_all(app: App) -> Element:
     session = await app.session()
-    entries, received = await asyncio.gather(own_grades.load_own_grades(session), list_received(session))
+    entries, received, cards = await asyncio.gather(
+        own_grades.load_own_grades(session), list_received(session), list_cards(session)
+    )
 
     def grade_row(entry: own_grades.StudentGradeEntry) -> Element:
         badge = (
@@ -68,7 +71,7 @@ async def show_all(app: App) -> Element:
     newest = sorted(entries, key=lambda entry: entry.released_at or 0, reverse=True)
     listed = rows(_("Assignments"), map(grade_row, newest))
     listed = listed or empty("grades", _("Grades will appear here once released."))
-    return screen(_("Grades"), part("grades.totals", "changed"), listed)
+    return screen(_("Grades"), cards, part("grades.totals", "changed"), listed)
 
 
 async def totals(app: App) -> Element | None:

@@ -27,7 +27,17 @@ from lms_desktop.web.elements import (
     screen,
 )
 from lms_desktop.web.screen_cache import take_copy
-from lms_desktop.web.screens import announcements, assignment, courses, due, files, grades, messages, tutor
+from lms_desktop.web.screens import (
+    announcements,
+    assignment,
+    courses,
+    due,
+    files,
+    grades,
+    messages,
+    report_cards,
+    tutor,
+)
 
 STORED_ROUTES: Final = ("", "assignment", "courses", "course", "item", "material")
 """The only screens of which the device keeps a copy."""
@@ -38,7 +48,7 @@ ASSIGNMENT_MAX_AGE_S: Final = 3_600
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
     (N_("Courses"), "book", ("courses", "course", "item", "material", "assignment", "version", "file")),
-    (N_("Grades"), "grades", ("grades", "grade", "course-grades")),
+    (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card")),
     (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message")),
     (N_("Tutor"), "tutor", ("tutor", "conversations")),
     (N_("Account"), "person", ("device",)),
@@ -233,6 +243,7 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "file": files.show,
     "grades": grades.show_all,
     "course-grades": grades.show_course,
+    "report-card": report_cards.show,
     "tutor": tutor.show,
     "conversations": tutor.show_history,
     "messages": messages.show_all,

@@ -218,7 +218,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
         *("AccessSet", "DeviceGrant"),
-        *("CohortSave", "CohortDelete", "CohortLink"),
+        *("CohortSave", "CohortDelete", "CohortLink", "TutorGroupSet"),
         *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),
         *(
             "MachineUpdate",

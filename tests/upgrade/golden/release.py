@@ -121,7 +121,8 @@ async def _course_content(staff: Session, ids: dict[str, int]) -> dict[str, Any]
         seen[f"records: {name}"] = sorted(
             [
                 _hash(encode(record.content))
-                for key in ("course", "next course")
+                for key in ("course", "next course", "tutor group")
+                if key in ids
                 for record in await load_records(staff, kind, course=ids[key])
             ]
         )

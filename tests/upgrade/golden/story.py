@@ -24,7 +24,7 @@ from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.staff import save_group, set_staff
-from lms_desktop.client.courses.terms import new_term, save_terms
+from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
@@ -47,6 +47,8 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.submitting import upload_response_file
+from lms_desktop.client.report_cards.class_cards import set_subject_expected
+from lms_desktop.client.report_cards.drafts import ReportText
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
@@ -90,6 +92,7 @@ from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.support.small_school.rubric import grade_sample
@@ -128,6 +131,7 @@ class Story:
         await self._correct_practice_quiz()
         await self._practise()
         await self._leave_work_unfinished()
+        await self._sign_report_cards()
         await self._reset_keys()
         await self._end_year()
         await self._manage_computers()
@@ -518,6 +522,13 @@ class Story:
         for approval in await rewrapper.pending_approvals():
             await rewrapper.approve(approval)
         await rewrapper.run()
+
+    async def _sign_report_cards(self) -> None:
+        group = self.ids["tutor group"] = await add_tutor_group(self.admin, self.staff, [self.mia], "Form 10")
+        (term,) = await load_terms(self.staff)
+        await issue_all(self.staff, self.course, term, {self.mia: ReportText("A", "Well argued.")})
+        await set_subject_expected(self.staff, course=group, subject=self.course, is_expected=False)
+        await release_all(self.staff, group, term, {self.mia: "A good term."})
 
     async def _end_year(self) -> None:
         admin, staff, here = self.admin, self.staff, self.course

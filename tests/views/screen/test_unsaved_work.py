@@ -42,6 +42,7 @@ WITHOUT_AUTOSAVE = {
     "_CohortListDialog": "a search box",
     "GenerateQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
+    "CheckCardDialog": "a search box",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PairDeviceDialog": "a confirmation with the passphrase",

@@ -18,10 +18,16 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.terms import period_results
 from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.report_cards.class_cards import load_card_sheet
+from lms_desktop.client.report_cards.issuing import load_term_sheet
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.gradebook.model.oracle import NO_TERM, Course, View
+
+Snapshot = tuple[int | None, int | None]
+"""An issued term total, and the year's total so far."""
 
 
 def _number(text: str) -> int | None:
@@ -144,3 +150,22 @@ def check_preview(
         _expect(
             f"preview for {name}", View(grades, total, _present(terms) if lists_terms else new.terms), new
         )
+
+
+async def check_issued(
+    staff: Session, course: int, model: Course, group: int, term: SchoolTerm, issued: Mapping[str, Snapshot]
+) -> None:
+    """The tutor group still has what was issued, and the instructor sees which totals have changed."""
+    cards = await load_card_sheet(staff, course=group, term=term)
+    received = {
+        line.tutee.username: (report.figures.term.percent, report.figures.year.percent)
+        for line in cards.lines
+        if course in line.cells and (report := line.cells[course].report)
+    }
+    _expect(f"reports received for {term.name}", received, issued)
+    sheet = await load_term_sheet(staff, course=course, term=term)
+    for line in (line for line in sheet.lines if line.issued):
+        name = line.tutee.username
+        has_changed = model.term_totals(name).get(term.name) != issued[name][0]
+        is_told = any(change.startswith("Term total") for change in sheet.changes(line))
+        _expect(f"out-of-date report of {name}", is_told, has_changed)

@@ -69,6 +69,7 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_record, load_records
+from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.school import ZONE
 from lms_desktop.protocol.local import ItemState
@@ -84,6 +85,7 @@ from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_claiming, sub
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
 from tests.support.polling import eventually
+from tests.support.report_cards import add_tutor_group
 from tests.support.templates import Templates
 
 MAX_COURSES = 3
@@ -171,6 +173,8 @@ class SchoolYear(RuleBasedStateMachine):
         self.ids = {name: session.person.number for name, session in self.students.items()}
         self.courses: list[Course] = []
         self._touched: set[int] = set()
+        self._tutor_group = 0
+        self._issued: dict[tuple[int, int], dict[str, checks.Snapshot]] = {}  # by course and term
         self._documented: dict[tuple[int, str], oracle.View] = {}
 
     def teardown(self) -> None:
@@ -218,6 +222,11 @@ class SchoolYear(RuleBasedStateMachine):
                     await checks.check_documents(self.staff, book, line, view, self.folder)
                     await checks.check_own_records(student, book, line, view)
                     self._documented[course.id, line.username] = view
+            for term in await load_terms(self.staff) if self._issued else ():
+                if issued := self._issued.get((course.id, term.id)):
+                    await checks.check_issued(
+                        self.staff, course.id, course.model, self._tutor_group, term, issued
+                    )
 
     # Students
 
@@ -723,6 +732,23 @@ class SchoolYear(RuleBasedStateMachine):
         async with self._previewed(course, changes.set_rule(chosen)):
             await save_item_rule(self.staff, course.id, chosen)
             item.term = term
+
+    @rule(student=STUDENTS, name=st.sampled_from(list(TERM_IDS)))
+    @blocking
+    async def issue_term_grade(self, student: str, name: str) -> None:
+        course = self._course_of(student)
+        model = course.model
+        if name not in model.terms or not any(map(model.term_of, model.items.values())):
+            return
+        if not self._tutor_group:
+            self._tutor_group = await add_tutor_group(self.room.admin, self.staff, self.room.students)
+        (term,) = (term for term in await load_terms(self.staff) if term.name == name)
+        sheet = await issuing.load_term_sheet(self.staff, course=course.id, term=term)
+        await issuing.issue_reports(
+            self.staff, sheet, [line for line in sheet.lines if line.tutee.username == student]
+        )
+        snapshot = (model.term_totals(student).get(name), model.year_so_far(student, name))
+        self._issued.setdefault((course.id, term.id), {})[student] = snapshot
 
     @rule(student=STUDENTS, weights=st.sampled_from([(20, 30, 50), (0, 10, 10), None]))
     @blocking

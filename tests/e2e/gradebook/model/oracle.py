@@ -375,6 +375,19 @@ class Course:
             Fraction(sum(totals[name] * weights[name] for name in totals), sum(weights.values()))
         )
 
+    def year_so_far(self, student: str, term: str) -> int | None:
+        """Return the total without anything after a term, unless it is the last."""
+        last_day = self.terms[term][1]
+        later = {name for name, (first, _last) in self.terms.items() if first > last_day}
+
+        def is_later(item: Item) -> bool:
+            own = self.term_of(item)
+            return own in later if own else bool(later) and last_day < item.due != NEVER
+
+        items = {title: item for title, item in self.items.items() if not is_later(item)}
+        overrides = {key: value for key, value in self.term_overrides.items() if key[0] not in later}
+        return replace(self, items=items, term_overrides=overrides).total(student)
+
     def term_totals(self, student: str, *, drafts: bool = False) -> dict[str, int]:
         totals = {}
         for name in self.terms:

@@ -1,0 +1,1 @@
+"""Issuing term grades, and signing, releasing and checking report cards."""

@@ -1,0 +1,172 @@
+"""Checks a report card's file, or the number on a paper copy, against the school's record. Needs no keys."""
+
+import hashlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from enum import Enum, auto
+from pathlib import Path
+from typing import Any, Final
+
+from lms_desktop.client.encryption import encryption_context
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.records import decrypt_records
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses.courses import get_course
+from lms_desktop.school.gradebook.terms import list_terms
+from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.people.people import get_person_keys, list_signing_keys
+from lms_desktop.school.records import RecordRow, list_records
+from lms_desktop.school.report_cards.cards import (
+    CODE_DIGITS,
+    CardSeal,
+    ReportCard,
+    find_seal,
+    list_later_seals,
+)
+from lms_desktop.trust.grade_reports import GradeReport
+from lms_desktop.trust.item_encryption import decrypt_item
+from lms_desktop.wire import InvalidDataError, decode
+
+MAX_FILE_BYTES: Final = 20_000_000
+
+RunQuery = Callable[..., Awaitable[list[Any]]]
+"""`Session.query`, or the same for a ledger that is read without signing in."""
+
+
+class CardVerdict(Enum):
+    """The result of a check."""
+
+    GENUINE = auto()
+    REPLACED = auto()
+    ALTERED = auto()
+    UNKNOWN = auto()
+    UNSIGNED = auto()
+
+
+_VERDICTS: Final = {
+    CardVerdict.GENUINE: N_("This report card is genuine."),
+    CardVerdict.REPLACED: N_("This report card is genuine, but a later card has replaced it."),
+    CardVerdict.ALTERED: N_("This file was changed after it was signed. Do not rely on it."),
+    CardVerdict.UNKNOWN: N_(
+        "The school has no report card with this number. It is forged or was withdrawn, or this computer has "
+        "not synced yet."
+    ),
+    CardVerdict.UNSIGNED: N_(
+        "This is not a signed report card, or another program has saved it again. Do not rely on it. If it "
+        "shows a card number, check that instead."
+    ),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class CardCheck:
+    """A verdict. If the school has a card with that number, the rest describes it, from the ledger."""
+
+    verdict: CardVerdict
+    seal: RecordRow | None = None
+    student: str = ""
+    group: str = ""
+    term: int = 0
+    term_name: str = ""
+
+    @property
+    def message(self) -> str:
+        """The verdict on a file."""
+        return _(_VERDICTS[self.verdict])
+
+    @property
+    def paper_message(self) -> str:
+        """The verdict on a number, which says nothing about the rest of the paper."""
+        if self.verdict is CardVerdict.GENUINE:
+            return _("The school issued a card with this number. Compare the paper with these details.")
+        if self.verdict is CardVerdict.REPLACED:
+            return _("The school issued a card with this number, but a later card has replaced it.")
+        return self.message
+
+
+def open_seal(row: RecordRow) -> CardSeal | None:
+    """Decode a public seal, or return None if its author wrote a malformed one."""
+    try:
+        context = encryption_context(row, CardSeal.TYPE)
+        return decode(CardSeal, decrypt_item(row.student_wrapped_key or b"", row.ciphertext, context))
+    except (InvalidDataError, ValueError):
+        return None
+
+
+async def list_later_codes(query: RunQuery, student: int, term: int, position: int) -> list[int]:
+    """Return the codes of a student's cards for a term that were sealed after a log index, oldest first."""
+    rows = await query(list_later_seals, student, position)
+    return [row.slot for row in rows if (seal := open_seal(row)) and seal.term == term]
+
+
+def parse_code(text: str) -> int:
+    """Read a card number. Raises `InvalidInputError` unless it has the right number of digits."""
+    digits = "".join(text.replace("-", " ").split())
+    if len(digits) != CODE_DIGITS or not digits.isdecimal():
+        raise InvalidInputError(
+            _("A card number has {n} digits.").format(n=CODE_DIGITS),
+            hint=_("It is at the bottom of each page."),
+        )
+    return int(digits)
+
+
+async def check_code(query: RunQuery, code: int) -> CardCheck:
+    """Look up a card by its code."""
+    rows = await query(find_seal, code)
+    seal = open_seal(rows[0]) if rows else None
+    if seal is None:
+        return CardCheck(CardVerdict.UNKNOWN)
+    row = rows[0]
+    (student,) = await query(get_person_keys, row.student)
+    (course,) = await query(get_course, row.course, row.author)
+    term_name = next((term.full_name for term in await query(list_terms) if term.id == seal.term), "")
+    is_replaced = bool(await list_later_codes(query, row.student, seal.term, row.position))
+    verdict = CardVerdict.REPLACED if is_replaced else CardVerdict.GENUINE
+    return CardCheck(verdict, row, student.name, course.content.title, seal.term, term_name)
+
+
+async def check_file(query: RunQuery, data: bytes) -> CardCheck:
+    """Check every byte of a PDF, without parsing it.
+
+    The seal shows that its signer was a tutor at the time, so a card stays genuine after they have left or
+    have new keys, and their old key cannot sign another.
+    """
+    try:
+        report = GradeReport.extract(data)
+    except InvalidDataError:
+        return CardCheck(CardVerdict.UNSIGNED)
+    if not report.covers(data):
+        return CardCheck(CardVerdict.ALTERED)
+    if not report.code:
+        return CardCheck(CardVerdict.UNSIGNED)
+    check = await check_code(query, report.code)
+    if check.seal is None:
+        return check
+    seal = open_seal(check.seal)
+    (school,) = await query(get_school)
+    keys = await query(list_signing_keys, check.seal.author)
+    is_signed = any(report.verify(school.cluster_id, key.public) for key in keys)
+    is_sealed = seal is not None and seal.sha256 == hashlib.sha256(data).digest()
+    return check if is_signed and is_sealed else CardCheck(CardVerdict.ALTERED)
+
+
+def read_card_file(path: Path) -> bytes:
+    """Read a file for `check_file`. Blocks, and raises `InvalidFileError` if it cannot be read."""
+    try:
+        with path.open("rb") as file:
+            return file.read(MAX_FILE_BYTES)
+    except OSError as error:
+        raise InvalidFileError(
+            _("This file could not be read."), location=path.name, hint=_("Choose it again.")
+        ) from error
+
+
+async def load_checked_card(session: Session, check: CardCheck) -> ReportCard | None:
+    """Return what the checked card says, if the user is its student or in its tutor group and it is kept."""
+    if (seal := check.seal) is None:
+        return None
+    address = (seal.course, 0, seal.student, check.term)
+    rows = await session.query(list_records, ReportCard.TYPE, session.person.number, *address, history=True)
+    cards = await decrypt_records(session, rows, ReportCard)
+    return next((card for card in cards if isinstance(card, ReportCard) and card.code == seal.slot), None)

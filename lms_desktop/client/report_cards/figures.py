@@ -1,0 +1,124 @@
+"""The numbers on a term report, from the gradebook's released grades and from the register."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, time, timedelta
+
+from lms_desktop.client.attendance.register import AttendanceSummary, load_attendance
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.gradebook.book import Gradebook, GradeItem, calculate_line
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.terms import period_results, term_columns
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.courses.courses import CourseRow
+from lms_desktop.school.deadlines import from_local, to_local
+from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.report_cards.term_reports import AttendanceCounts, ReportedTotal, TermFigures
+
+
+@dataclass(frozen=True, slots=True)
+class CourseFigures:
+    """A course's figures for a term.
+
+    Attributes:
+        students: Current and former ones, except those with a grade that cannot be decrypted.
+        warnings: What the figures leave out.
+    """
+
+    course: CourseRow
+    students: Mapping[int, TermFigures]
+    warnings: tuple[str, ...]
+
+
+def term_end(term: SchoolTerm, zone: str) -> int:
+    """Return the first moment after a term, in Unix ms."""
+    return from_local(datetime.combine(term.last_day + timedelta(days=1), time()), zone)
+
+
+def term_to_report(terms: Sequence[SchoolTerm], now: int, zone: str) -> SchoolTerm:
+    """Return the last term that is at least half over at `now` (Unix ms), or else the first."""
+    today = to_local(now, zone).date().toordinal()
+    return next((term for term in reversed(terms) if term.first + term.last <= 2 * today), terms[0])
+
+
+def year_so_far(book: Gradebook, term: SchoolTerm, now: int) -> Gradebook:
+    """Return a fully loaded gradebook in which nothing after `term` counts.
+
+    Otherwise each grade of the next term would make this term's reports out of date. The final override
+    counts only in the last term.
+    """
+    later = [other for other in book.terms if other.first > term.last]
+    hidden = {number for other in later for number in term_columns(book, other)}
+    if later:
+        hidden.add(len(book.columns) - 1)
+        hidden |= {number for number, item in enumerate(book.items) if _is_in_later_break(book, item, term)}
+    columns = tuple(
+        replace(item, archived=True) if number in hidden else item for number, item in enumerate(book.columns)
+    )
+    book = replace(book, columns=columns)
+    return replace(book, lines=tuple(calculate_line(book, line, now) for line in book.lines))
+
+
+def _is_in_later_break(book: Gradebook, item: GradeItem, term: SchoolTerm) -> bool:
+    day = item.due_day(book.zone)
+    return day is not None and day > term.last_day and item.find_term(book.terms, book.zone) is None
+
+
+def _counts(summary: AttendanceSummary) -> AttendanceCounts:
+    return AttendanceCounts(summary.present, summary.late, summary.absent, summary.excused)
+
+
+async def load_attendance_counts(
+    session: Session, *, course: int, term: SchoolTerm
+) -> tuple[dict[int, AttendanceCounts], str]:
+    """Return a term's attendance by student, and a warning if it leaves out marks that are disputed."""
+    summaries = await load_attendance(session, course=course, first=term.first_day, last=term.last_day)
+    n = sum(summary.unresolved for summary in summaries.values())
+    warning = ngettext(
+        "{n} attendance mark is left out because teachers disagree on it.",
+        "{n} attendance marks are left out because teachers disagree on them.",
+        n,
+    )
+    return {student: _counts(own) for student, own in summaries.items()}, warning.format(n=n) if n else ""
+
+
+async def load_figures(session: Session, *, course: int, term: SchoolTerm) -> CourseFigures:
+    """Calculate what issuing a course's term grades now would report."""
+    return await calculate_figures(session, await load_gradebook(session, course=course, former=True), term)
+
+
+async def calculate_figures(session: Session, book: Gradebook, term: SchoolTerm) -> CourseFigures:
+    """Like `load_figures`, for a fully loaded gradebook of the whole year whose totals leave out drafts."""
+    attendance, disputes = await load_attendance_counts(session, course=book.course.course, term=term)
+    year = period_results(year_so_far(book, term, await session.now_ms()))
+    students = {
+        student: TermFigures(
+            ReportedTotal(result.percent, result.letter),
+            ReportedTotal(year[student].percent, year[student].letter),
+            result.missing,
+            attendance.get(student, AttendanceCounts()),
+        )
+        for student, result in period_results(book, term.id).items()
+        if not (result.unreadable or year[student].unreadable)
+    }
+    return CourseFigures(book.course, students, tuple(filter(None, (*_warn(book, term), disputes))))
+
+
+def _warn(book: Gradebook, term: SchoolTerm) -> list[str]:
+    columns = term_columns(book, term) if term in book.terms else ()
+    cells = [line.cells[number] for line in book.lines if not line.former for number in columns]
+    warnings = []
+    if n := sum(cell.is_draft for cell in cells):
+        text = ngettext(
+            "{n} grade is not released, so it does not count.",
+            "{n} grades are not released, so they do not count.",
+            n,
+        )
+        warnings.append(text.format(n=n))
+    if n := sum(cell.needs_grading for cell in cells):
+        text = ngettext("{n} submission is not graded yet.", "{n} submissions are not graded yet.", n)
+        warnings.append(text.format(n=n))
+    if titles := [item.title for item in book.items_without_term]:
+        warnings.append(_("These items are in no term: {titles}.").format(titles=summarize_names(titles)))
+    return warnings

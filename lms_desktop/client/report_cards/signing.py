@@ -1,0 +1,130 @@
+"""Signs, releases and withdraws report cards. A signed card is stored, so every copy of it is identical."""
+
+import asyncio
+import hashlib
+import secrets
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from lms_desktop.client.batch import commit, require_online
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.records import (
+    LoadedRecord,
+    delete_records,
+    load_records,
+    read_blob,
+    release_records,
+    save_record,
+    upload_blob,
+)
+from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
+from lms_desktop.client.report_cards.own_cards import card_file_name
+from lms_desktop.client.report_cards.pdf import render_card
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.courses import list_members
+from lms_desktop.school.records import get_records
+from lms_desktop.school.report_cards.cards import CODE_DIGITS, CardSeal, ReportCard
+from lms_desktop.trust.grade_reports import GradeReport
+
+
+@dataclass(slots=True)
+class SignedCards:
+    """The result of `sign_cards`: each student's current card, or else (name, reason)."""
+
+    cards: list[tuple[CardLine, LoadedRecord[ReportCard]]] = field(default_factory=list)
+    skipped: list[tuple[str, str]] = field(default_factory=list)
+
+
+async def sign_cards(
+    session: Session,
+    sheet: CardSheet,
+    lines: Sequence[CardLine],
+    on_progress: Callable[[int], None] = lambda done: None,
+) -> SignedCards:
+    """Sign a new card for each of these students who has none or an outdated one. Safe to cancel and repeat.
+
+    Raises:
+        InvalidInputError: A card has to be signed, and there is no quorum. Its number would be on paper
+            before the school has a record of it.
+        CommandRejectedError: A student has left the tutor group since `sheet` was loaded.
+    """
+    result = SignedCards()
+    for done, line in enumerate(lines, 1):
+        if line.card and sheet.state(line) is not CardState.OUT_OF_DATE:
+            result.cards.append((line, line.card))
+        elif obstacle := sheet.obstacle(line):
+            result.skipped.append((line.tutee.name, obstacle))
+        else:
+            await require_online(session)
+            try:
+                card, file = await _build_card(session, sheet, line)
+            except InvalidInputError as error:
+                result.skipped.append((line.tutee.name, f"{error.message} {error.hint}"))
+            else:
+                result.cards.append((line, await _store_card(session, sheet, line, card, file)))
+        on_progress(done)
+    return result
+
+
+async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tuple[ReportCard, bytes]:
+    text = sheet.card_text(line)
+    lowest = 10 ** (CODE_DIGITS - 1)
+    code = lowest + secrets.randbelow(9 * lowest)
+    now = await session.now_ms()
+    pdf = await render_card(text, code, session.person.name, now, session.zone)
+    summary = ((_("School"), text.school), (_("Student"), text.student), (_("Term"), text.term))
+    report = GradeReport(
+        session.person.number, sheet.course.course, hashlib.sha256(pdf).digest(), summary, code
+    )
+    file = report.sign(session.cluster_id, session.keys.signing).append_to(pdf)
+    return ReportCard(text, code, session.person.name, now, await upload_blob(session, file)), file
+
+
+async def _store_card(
+    session: Session, sheet: CardSheet, line: CardLine, card: ReportCard, file: bytes
+) -> LoadedRecord[ReportCard]:
+    """The seal comes last, so that a card never counts as replaced by one that was not stored."""
+    course = sheet.course.course
+    replaces = line.card.row.item if line.card else None
+    sent = await save_record(
+        session, card, course=course, student=line.student, slot=sheet.term.id, replaces=replaces
+    )
+    (row,) = await session.query(get_records, (await commit(session, sent),))
+    seal = CardSeal(sheet.term.id, hashlib.sha256(file).digest())
+    await commit(
+        session, await save_record(session, seal, course=course, student=line.student, slot=card.code)
+    )
+    return LoadedRecord(row, card)
+
+
+async def save_cards(session: Session, signed: SignedCards, folder: Path) -> list[Path]:
+    """Write one PDF per student into `folder`. Raises `FileWriteError` if one cannot be written."""
+    paths = []
+    for line, record in signed.cards:
+        path = folder / card_file_name(record.content, line.tutee.username)
+        paths.append(await asyncio.to_thread(write_file, path, await read_blob(session, record.content.blob)))
+    return paths
+
+
+async def release_cards(session: Session, sheet: CardSheet, signed: SignedCards) -> list[str]:
+    """Let each student see their card, and return the names of those who have never signed in."""
+    members = await session.query(list_members, sheet.course.course, former=True)
+    without_keys = {member.person for member in members if not member.key}
+    await release_records(
+        session, [record.row for _line, record in signed.cards if not record.row.is_released]
+    )
+    return [line.tutee.name for line, _record in signed.cards if line.student in without_keys]
+
+
+async def withdraw_cards(session: Session, sheet: CardSheet, lines: Sequence[CardLine]) -> None:
+    """Delete these students' cards for the term. They no longer see them, and no copy checks as genuine."""
+    students = {line.student for line in lines}
+    seals = await load_records(session, CardSeal, course=sheet.course.course, skip_locked=True)
+    rows = [line.card.row for line in lines if line.card]
+    rows += [
+        seal.row for seal in seals if seal.row.student in students and seal.content.term == sheet.term.id
+    ]
+    await delete_records(session, rows)

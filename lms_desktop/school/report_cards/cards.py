@@ -1,0 +1,194 @@
+"""Report cards: what a tutor group has signed, and the public seals against which anyone can check one."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.grading_scheme import Day
+from lms_desktop.i18n import N_
+from lms_desktop.school.encrypted_items import EVERYONE
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import (
+    RECORDS_SQL,
+    Readers,
+    RecordBlob,
+    RecordContent,
+    RecordPolicy,
+    RecordRow,
+    RecordSave,
+)
+from lms_desktop.school.remote import Remote
+from lms_desktop.school.report_cards.term_reports import (
+    MAX_TERMS_PER_COURSE,
+    AttendanceCounts,
+    OverrideGrade,
+    ReportComment,
+    TermFigures,
+)
+from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups, tutor_group_of
+from lms_desktop.school.rules import CommandContext, require
+from lms_desktop.school.schema import Database, Hash, Number, Timestamp, length_range
+from lms_desktop.wire import Record
+
+CODE_DIGITS: Final = 12
+MAX_SUBJECTS: Final = 100
+_SUBJECT_BYTES: Final = 1_024
+
+CardCode = Annotated[int, Meta(ge=10 ** (CODE_DIGITS - 1), lt=10**CODE_DIGITS)]
+
+
+class CardSubject(Record):
+    """One course on a card. ``figures`` is None if it had not issued a grade."""
+
+    title: str
+    teacher: str
+    figures: TermFigures | None = None
+    override: OverrideGrade = ""
+    comment: ReportComment = ""
+
+
+class CardText(Record):
+    """Everything that a card says, as it was when it was signed.
+
+    Attributes:
+        group: The tutor group's title.
+        attendance: From the tutor group's own register.
+    """
+
+    school: str
+    student: str
+    group: str
+    term: str
+    first: Day
+    last: Day
+    subjects: Annotated[tuple[CardSubject, ...], length_range(0, MAX_SUBJECTS)]
+    attendance: AttendanceCounts
+    comment: ReportComment
+
+
+def _require_tutor_group(db: Database, command: RecordSave) -> None:
+    require(command.assignment is None, Outcome.INVALID)
+    require(tutor_group_of(db, command.address.student) == command.course, Outcome.NO_TUTOR_GROUP)
+
+
+class ReportCard(RecordContent):
+    """A signed card for the term whose ID is the slot. The blob is its PDF."""
+
+    TYPE = "report-card"
+    POLICY = RecordPolicy(
+        N_("Report card"),
+        Changes.GRADES,
+        per_student=True,
+        readers=Readers.RELEASED,
+        max_slots=MAX_TERMS_PER_COURSE,
+        since=2,
+    )
+    REMOTE = True
+
+    text: CardText
+    code: CardCode
+    signer: str
+    signed: Timestamp
+    blob: RecordBlob
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which depends only on the subjects and the rough length of comments."""
+        comments = [self.text.comment, *(subject.comment for subject in self.text.subjects)]
+        return sum(_SUBJECT_BYTES // 2 + len(comment.encode()) for comment in comments) + _SUBJECT_BYTES
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Only the student's tutor group makes their cards."""
+        _require_tutor_group(db, command)
+
+
+class CardSeal(RecordContent):
+    """Public proof that a tutor group signed the card whose code is the slot.
+
+    ``sha256`` is of the whole file, which has a random ID, so it cannot confirm a guess of the grades.
+    """
+
+    TYPE = "card-seal"
+    POLICY = RecordPolicy(
+        N_("Signature of a report card"),
+        Changes.GRADES,
+        per_student=True,
+        readers=Readers.EVERYONE,
+        versions=1,
+        audited=False,
+        since=2,
+    )
+
+    term: Number
+    sha256: Hash
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Only the student's tutor group seals their cards, and a code is never used twice."""
+        _require_tutor_group(db, command)
+        require(not find_seal(db, command.slot), Outcome.DUPLICATE)
+
+
+class SubjectWithoutReports(RecordContent):
+    """The tutor group expects no term grades from the course whose ID is the slot."""
+
+    TYPE = "subject-without-reports"
+    POLICY = RecordPolicy(N_("Course without term grades"), Changes.GRADES, versions=1, since=2)
+
+
+_LIVE = "d.type = :type AND ei.staff_wrapped_key <> x'00'"
+
+
+@query
+def find_seal(db: Database, code: int) -> list[RecordRow]:
+    """Return the seal with this code, or no rows if there is none, or it was withdrawn or erased."""
+    sql = f"""{RECORDS_SQL}
+        WHERE d.course IN (SELECT course FROM school_courses) AND {_LIVE} AND d.slot = :code"""
+    arguments = {"type": CardSeal.TYPE, "code": code, "recipient": EVERYONE, "group": 0}
+    return fetch_rows(RecordRow, db.execute(sql, arguments))
+
+
+def _own_records_sql(condition: str) -> str:
+    return f"""{RECORDS_SQL}
+        WHERE d.course IN (SELECT course FROM school_enrolments WHERE student = :student)
+            AND {_LIVE} AND d.assignment = 0 AND d.student = :student AND {condition}
+        ORDER BY d.position"""
+
+
+@query
+def list_later_seals(db: Database, student: int, position: int) -> list[RecordRow]:
+    """Return a student's seals after a log index, from any tutor group, in log order."""
+    arguments = {
+        "type": CardSeal.TYPE,
+        "student": student,
+        "position": position,
+        "recipient": EVERYONE,
+        "group": 0,
+    }
+    return fetch_rows(RecordRow, db.execute(_own_records_sql("d.position > :position"), arguments))
+
+
+@query(remote=Remote("student", scoped=False))  # A student keeps the cards of former tutor groups.
+def list_released_cards(db: Database, student: int) -> list[RecordRow]:
+    """Return the card that was last signed for each term, among those released to a student, in log order."""
+    arguments = {"type": ReportCard.TYPE, "student": student, "recipient": student, "group": 0}
+    rows = fetch_rows(RecordRow, db.execute(_own_records_sql("er.key NOT NULL"), arguments))
+    newest = {row.slot: row for row in rows}
+    return [row for row in rows if newest[row.slot] is row]
+
+
+class CardCourseRow(Row):
+    """A course that has a Report cards tab."""
+
+    course: int
+
+
+@query
+def get_card_course(db: Database, course: int) -> list[CardCourseRow]:
+    """Return one row if the course is a tutor group, or has the cards of a time when it was."""
+    sql = "SELECT 1 FROM school_records WHERE course = ? AND type = ?"
+    has_cards = db.execute(sql, (course, ReportCard.TYPE)).fetchone() is not None
+    is_tutor_group = any(row.course == course for row in list_tutor_groups(db))
+    return [CardCourseRow(course)] if has_cards or is_tutor_group else []

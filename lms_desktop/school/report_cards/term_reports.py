@@ -1,0 +1,174 @@
+"""What a course's instructors write about a student for a term. The slot of each record is the term's ID."""
+
+from dataclasses import replace
+from typing import Annotated, Final
+
+from lms_desktop.assessment.grading_scheme import Label
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import Readers, RecordAddress, RecordContent, RecordPolicy, RecordSave
+from lms_desktop.school.report_cards.tutor_groups import tutor_group_of
+from lms_desktop.school.rules import CommandContext, require
+from lms_desktop.school.schema import Database, Number, multiline, single_line
+from lms_desktop.wire import Count, Record
+
+MAX_COMMENT_LENGTH: Final = 1_500
+MAX_DRAFT_LENGTH: Final = 10_000
+"""A draft may be longer than a comment, so that it can be shortened on another computer."""
+MAX_OVERRIDE_LENGTH: Final = 30
+MAX_TERMS_PER_COURSE: Final = 100
+_FIGURES_BYTES: Final = 1_024
+"""Room for everything but the comment, at full width."""
+
+ReportComment = Annotated[str, multiline(MAX_COMMENT_LENGTH)]
+OverrideGrade = Annotated[str, single_line(MAX_OVERRIDE_LENGTH, allow_empty=True)]
+
+
+class ReportedTotal(Record):
+    """A total in hundredths of a per cent, or None if nothing counts, and its grade on the course's scale."""
+
+    percent: Count | None = None
+    label: Label = ""
+
+
+class AttendanceCounts(Record):
+    """The numbers of lessons with each mark."""
+
+    present: Count = 0
+    late: Count = 0
+    absent: Count = 0
+    excused: Count = 0
+
+
+class TermFigures(Record):
+    """What the gradebook and the register say about one student.
+
+    Attributes:
+        year: The total of this term and the earlier ones of its school year.
+        missing: The number of the term's assignments that are overdue, and neither submitted nor graded.
+    """
+
+    term: ReportedTotal = ReportedTotal()
+    year: ReportedTotal = ReportedTotal()
+    missing: Count = 0
+    attendance: AttendanceCounts = AttendanceCounts()
+
+
+class TermDraft(RecordContent):
+    """What an instructor has typed. ``override`` replaces the calculated grade unless it is empty."""
+
+    TYPE = "term-draft"
+    POLICY = RecordPolicy(
+        N_("Draft of a term grade"),
+        Changes.GRADES,
+        per_student=True,
+        max_slots=MAX_TERMS_PER_COURSE,
+        audited=False,
+        since=2,
+    )
+
+    override: OverrideGrade = ""
+    comment: Annotated[str, multiline(MAX_DRAFT_LENGTH)] = ""
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which depends only on the rough length of the comment."""
+        return _FIGURES_BYTES // 4 + len(self.comment.encode())
+
+
+class TutorComment(TermDraft):
+    """The tutor group's own comment for a report card. It has no ``override``."""
+
+    TYPE = "tutor-comment"
+    POLICY = replace(TermDraft.POLICY, label=N_("Comment for a report card"))
+
+
+class TermReport(RecordContent):
+    """An issued term grade: a snapshot for the student's tutor group. Issuing it again replaces it."""
+
+    TYPE = "term-report"
+    POLICY = RecordPolicy(
+        N_("Term grade"),
+        Changes.GRADES | Changes.COURSES,  # Windows ignore other kinds of change in other people's courses.
+        per_student=True,
+        readers=Readers.OTHER_COURSE,
+        max_slots=MAX_TERMS_PER_COURSE,
+        since=2,
+    )
+
+    tutor_group: Number
+    figures: TermFigures
+    override: OverrideGrade
+    comment: ReportComment
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which depends only on the rough length of the comment."""
+        return _FIGURES_BYTES + len(self.comment.encode())
+
+    def reading_course(self, slot: int) -> int:
+        return self.tutor_group
+
+    @classmethod
+    def allowed_reading_course(cls, db: Database, address: RecordAddress) -> int:
+        tutor_group = tutor_group_of(db, address.student)
+        require(tutor_group, Outcome.NO_TUTOR_GROUP)
+        return tutor_group
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """A report is about the whole course."""
+        require(command.assignment is None, Outcome.INVALID)
+
+
+class ReceivedReportRow(Row):
+    """The newest version of a `TermReport`, and the title of the course that issued it."""
+
+    item: int
+    title: str
+
+
+@query
+def list_received_reports(db: Database, course: int, term: int) -> list[ReceivedReportRow]:
+    """Return the current reports of a term that were issued to the tutor group `course`."""
+    sql = """
+        SELECT d.item, r.title FROM school_item_recipients k
+        CROSS JOIN school_records d ON d.item = k.item AND d.type = :type AND d.slot = :term
+        CROSS JOIN school_courses c ON c.course = d.course
+        CROSS JOIN school_revisions r ON r.revision = c.revision
+        WHERE k.recipient = :course AND k.wrapped_key <> x'00' AND NOT EXISTS (
+            SELECT 1 FROM school_records n WHERE n.course = d.course AND n.type = d.type AND n.assignment = 0
+                AND n.student = d.student AND n.slot = d.slot AND n.position > d.position)
+        ORDER BY d.position"""
+    arguments = {"type": TermReport.TYPE, "term": term, "course": course}
+    return fetch_rows(ReceivedReportRow, db.execute(sql, arguments))
+
+
+class ExpectedReportRow(Row):
+    """A course that a student of a tutor group takes."""
+
+    student: int
+    course: int
+    title: str
+
+
+@query
+def list_expected_reports(db: Database, course: int, term_end: int) -> list[ExpectedReportRow]:
+    """Return the courses that should report on the students of the tutor group `course`.
+
+    These are their current courses, except tutor groups, those that were archived before `term_end` (Unix ms)
+    and those that they joined after it. If they also joined the tutor group after it, the school was entered
+    into the app late, and the dates of enrolment are ignored.
+    """
+    sql = """
+        SELECT e.student, e.course, r.title FROM school_enrolments own
+        CROSS JOIN school_enrolments e ON e.student = own.student AND e.active
+        CROSS JOIN school_courses c ON c.course = e.course
+        CROSS JOIN school_revisions r ON r.revision = c.revision
+        WHERE own.course = :course AND own.active AND e.course <> :course
+            AND e.course NOT IN (SELECT course FROM school_tutor_groups)
+            AND (NOT c.archived OR c.archived_at >= :end)
+            AND (e.timestamp < :end OR own.timestamp >= :end)
+        ORDER BY e.student, e.course"""
+    return fetch_rows(ExpectedReportRow, db.execute(sql, {"course": course, "end": term_end}))

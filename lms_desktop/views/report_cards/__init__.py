@@ -1,0 +1,1 @@
+"""The screens for term grades and report cards."""

@@ -1,0 +1,362 @@
+"""The Report cards tab of a tutor group: students by subjects, the tutor's comments, printing and release."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from pathlib import Path
+
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import portable_name, summarize_names
+from lms_desktop.client.gradebook.reports import merge_reports
+from lms_desktop.client.records import read_blob
+from lms_desktop.client.report_cards import class_cards, signing
+from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
+from lms_desktop.client.report_cards.wording import format_attendance, format_grade
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.report_cards.cards import CardSubject
+from lms_desktop.views.report_cards.card_view import CheckCardDialog, subject_card
+from lms_desktop.views.report_cards.dialogs import ClassSubjectsDialog, SignCardsDialog
+from lms_desktop.views.report_cards.editing import (
+    SHORTCUT_HELP,
+    ReportCommentEditor,
+    ReportTermChoice,
+    install_entry_keys,
+)
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
+from lms_desktop.views.viewer.printing import print_pdf
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    ScrollPage,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    menu_button,
+    set_visible,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, choose_folder, confirm
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.tables import CellLink, Column, Table
+
+SIDE_WIDTH = 340
+MAX_HEADING_LENGTH = 16
+_STATES = {
+    CardState.UNSIGNED: (N_("Not signed"), ""),
+    CardState.SIGNED: (N_("Signed"), "accent"),
+    CardState.RELEASED: (N_("Released"), "success"),
+    CardState.OUT_OF_DATE: (N_("Out of date"), "warning"),
+}
+
+
+class ReportCardsPage(Page):
+    """Its actions apply to the whole class, or to the selection from the Selected menu."""
+
+    reload_on = Changes.GRADES | Changes.COURSES | Changes.PEOPLE | Changes.ATTENDANCE
+    shortcut_help = SHORTCUT_HELP
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._course = route.key
+        self._sheet: CardSheet | None = None
+        self._headings: list[tuple[int, str]] = []
+        self._shown_subjects: tuple[CardSubject, ...] | None = None
+        self._term = ReportTermChoice("report_cards.term", context.zone)
+        self._term.activated.connect(lambda _index: self.refresh())
+        self.table: Table[CardLine] = Table(
+            "report_cards.students",
+            _("Students"),
+            self._columns(),
+            identity=lambda line: line.student,
+            sortable=False,
+            multi_select=True,
+        )
+        self.table.row_selected.connect(lambda _line: self._show_student())
+        self.table.row_activated.connect(lambda _line: self._editor.field.setFocus())
+        subjects = button(_("Show subjects"), "report_cards.missing", on_click=self._open_subjects)
+        self._missing = Banner("", "warning", subjects)
+        header = hbox(self._term, None, self._build_actions())
+        body = hbox(vbox(self.table, self._missing, stretch=0), self._build_side(), gap=16)
+        self.set_content(wrap_layout(vbox(header, body, margins=(0, 8, 0, 12), stretch=1)))
+        install_entry_keys(self, self.table, self._editor)
+
+    def _build_actions(self) -> FlowLayout:
+        def everyone() -> Sequence[CardLine]:
+            return [line for line in self.sheet.lines if line.can_sign or self.sheet.course.archived]
+
+        selected = self.table.selected_rows
+        more = menu_button(
+            "report_cards.more",
+            _("&More"),
+            [
+                ("subjects", "book", _("&Subjects ..."), self._open_subjects),
+                (
+                    "check",
+                    "shield",
+                    _("&Check a report card ..."),
+                    lambda: CheckCardDialog(self, self.context).open(),
+                ),
+            ],
+        )
+        some = menu_button(
+            "report_cards.selected",
+            _("Se&lected"),
+            [
+                ("print", "print", _("&Print ..."), lambda: self._print(selected())),
+                ("save", "download", _("&Save as PDF ..."), lambda: self._choose_folder(selected())),
+                ("release", "send", _("&Release ..."), lambda: self._release(selected())),
+                ("withdraw", "close", _("&Withdraw card ..."), self._withdraw),
+            ],
+        )
+        output = menu_button(
+            "report_cards.output",
+            _("&Print or save all"),
+            [
+                ("print", "print", _("&Print ..."), lambda: self._print(everyone())),
+                (
+                    "duplex",
+                    "print",
+                    _("Print &double-sided ..."),
+                    lambda: self._print(everyone(), is_duplex=True),
+                ),
+                ("save", "download", _("&Save as PDF ..."), lambda: self._choose_folder(everyone())),
+            ],
+        )
+        self._release_all = button(
+            _("&Release all ..."),
+            "report_cards.release",
+            kind="primary",
+            on_click=lambda: self._release(everyone()),
+        )
+        return FlowLayout(more, some, output, self._release_all)
+
+    def _build_side(self) -> ScrollPage:
+        self._name = ElidedLabel("", "section")
+        self._editor = ReportCommentEditor(
+            "report_cards", _("Form tutor's &comment"), self.context, self._course
+        )
+        self._editor.edited.connect(self._show_edits)
+        self._editor.saved.connect(self._show_edits)
+        self._problem = Banner("", "warning")
+        self._attendance = label("", wrap=True)
+        self._subjects = vbox(gap=8)
+        self._side = ScrollPage(
+            self._name, self._editor, self._problem, self._attendance, self._subjects, None, gap=8, padding=0
+        )
+        self._side.setFixedWidth(SIDE_WIDTH)
+        return self._side
+
+    @property
+    def sheet(self) -> CardSheet:
+        """What the page shows. It exists once the page has loaded."""
+        assert self._sheet is not None
+        return self._sheet
+
+    async def load(self) -> None:
+        preferred = await class_cards.find_last_term(self.session, self._course)
+        term = self._term.show_terms(await load_terms(self.session), preferred)
+        comments = self._sheet.comments if self._sheet and self._sheet.term.id == term.id else None
+        sheet = await class_cards.load_card_sheet(
+            self.session, course=self._course, term=term, comments=comments
+        )
+        shown = {course for line in sheet.lines for course in line.cells}
+        headings = [(course, subject.title) for course, subject in sheet.subjects.items() if course in shown]
+        self._sheet = sheet
+        self.table.set_rows(sheet.lines)
+        if headings != self._headings:
+            self._headings = headings
+            self.table.set_columns(self._columns())
+        if sheet.lines and self.table.selected_row() is None:
+            self.table.select(sheet.lines[0].student)
+        set_visible(self._release_all, not sheet.course.archived)
+        self._missing.set_message(
+            " ".join(filter(None, (self._describe_missing(), sheet.warning))), "warning"
+        )
+        self._show_edits()
+        if comments is None:
+            self._editor.save()  # Text that an earlier visit could not send.
+
+    def on_leave(self) -> None:
+        self._editor.save()
+
+    def _columns(self) -> list[Column[CardLine]]:
+        link: CellLink[CardLine] = student_link(self.context, lambda line: (line.student, line.tutee.name))
+        subjects: list[Column[CardLine]] = [
+            Column(
+                title if len(title) <= MAX_HEADING_LENGTH else f"{title[: MAX_HEADING_LENGTH - 1]}…",
+                partial(_cell_text, course),
+                90,
+                tone=partial(_cell_tone, course),
+                tip=partial(self._cell_tip, course),
+            )
+            for course, title in self._headings
+        ]
+        return [
+            Column(_("Student"), self._student_name, strong=True, link=link),
+            Column(
+                _("Card"), lambda line: _(self._badge(line)[0]), 110, tone=lambda line: self._badge(line)[1]
+            ),
+            *subjects,
+        ]
+
+    def _student_name(self, line: CardLine) -> str:
+        has_left = not (line.can_sign or self.sheet.course.archived)
+        return _("{name} (left)").format(name=line.tutee.name) if has_left else line.tutee.name
+
+    def _badge(self, line: CardLine) -> tuple[str, str]:
+        return _STATES[self.sheet.state(line)]
+
+    def _cell_tip(self, course: int, line: CardLine) -> str:
+        subject = self.sheet.subjects.get(course)
+        return f"{subject.title} · {subject.teachers}" if subject else ""
+
+    def _describe_missing(self) -> str:
+        sheet = self.sheet
+        if not sheet.lines:
+            return "" if sheet.course.archived else _("No student has this course as their only tutor group.")
+        late = [
+            _("{course} ({names})").format(course=subject.title, names=subject.teachers)
+            for course, subject in sheet.subjects.items()
+            if sheet.count_missing(course)
+        ]
+        return _("Grades are missing from {courses}.").format(courses=summarize_names(late)) if late else ""
+
+    def _show_edits(self) -> None:
+        self.table.viewport().update()
+        self._show_student()
+
+    def _show_student(self) -> None:
+        line = self.table.selected_row()
+        set_visible(self._side, bool(self.sheet.lines))
+        self._side.setEnabled(line is not None)
+        if line is None:
+            return
+        sheet = self.sheet
+        rival = sheet.comments.rival(line.student)
+        self._editor.show_text(
+            sheet.comments, line.student, sheet.comment(line), rival, can_edit=line.can_sign
+        )
+        self._name.set_full_text(line.tutee.name)
+        self._problem.set_message(self._describe_problem(line), "warning")
+        text = line.card.content.text if line.card and not line.can_sign else sheet.card_text(line)
+        self._attendance.setText(format_attendance(text.attendance))
+        if text.subjects != self._shown_subjects:
+            self._shown_subjects = text.subjects
+            clear_layout(self._subjects)
+            self._subjects.addLayout(vbox(*map(subject_card, text.subjects)))
+
+    def _describe_problem(self, line: CardLine) -> str:
+        state = self.sheet.state(line)
+        problems = [self.sheet.obstacle(line) if line.can_sign else ""]
+        if state is CardState.OUT_OF_DATE:
+            problems.append(_("Something has changed since the card was signed. Print or release it again."))
+        if line.is_visible and state is not CardState.RELEASED:
+            problems.append(_("The student still sees the earlier card."))
+        return " ".join(filter(None, problems))
+
+    def _open_subjects(self) -> None:
+        ClassSubjectsDialog(self, self.context, self.sheet).open()
+
+    def _sign(
+        self,
+        lines: Sequence[CardLine],
+        prompt: ConfirmPrompt,
+        finish: Callable[[signing.SignedCards], Awaitable[None]],
+    ) -> None:
+        if not lines:
+            self.messages.error(InvalidInputError(_("Select a student first.")))
+            return
+        self._editor.save()
+        prompt = prompt._replace(title=prompt.title.format(n=len(lines)))
+        SignCardsDialog(self, self.context, self.sheet, lines, prompt, finish).open()
+
+    def _print(self, lines: Sequence[CardLine], *, is_duplex: bool = False) -> None:
+        async def open_print_dialog(files: list[bytes]) -> None:
+            data = await asyncio.to_thread(merge_reports, map(io.BytesIO, files), is_duplex=is_duplex)
+            await print_pdf(self, data, _("Report cards"), tasks=self.tasks, messages=self.messages)
+
+        async def finish(signed: signing.SignedCards) -> None:
+            files = [await read_blob(self.session, record.content.blob) for _line, record in signed.cards]
+            self.tasks.start(open_print_dialog(files))
+
+        prompt = ConfirmPrompt(
+            ngettext("Print {n} report card", "Print {n} report cards", len(lines)),
+            _("New and changed cards are signed in your name. Students see them only once you release them."),
+            _("&Sign and print"),
+        )
+        self._sign(lines, prompt, finish)
+
+    def _choose_folder(self, lines: Sequence[CardLine]) -> None:
+        choose_folder(self, _("Save report cards"), partial(self._save, lines))
+
+    def _save(self, lines: Sequence[CardLine], parent: Path) -> None:
+        folder = parent / portable_name(f"{self.sheet.course.content.title} - {self.sheet.term.full_name}")
+
+        async def finish(signed: signing.SignedCards) -> None:
+            n = len(await signing.save_cards(self.session, signed, folder))
+            text = ngettext("{n} report card saved", "{n} report cards saved", n)
+            self.messages.success(text.format(n=n), hint=str(folder))
+
+        message = _("One signed PDF per student will be saved in {folder}. Earlier cards there are replaced.")
+        prompt = ConfirmPrompt(
+            ngettext("Save {n} report card", "Save {n} report cards", len(lines)),
+            message.format(folder=folder),
+            _("&Sign and save"),
+        )
+        self._sign(lines, prompt, finish)
+
+    def _release(self, lines: Sequence[CardLine]) -> None:
+        sheet = self.sheet
+
+        async def finish(signed: signing.SignedCards) -> None:
+            unreleased = await signing.release_cards(self.session, sheet, signed)
+            n = len(signed.cards) - len(unreleased)
+            text = ngettext("{n} report card released", "{n} report cards released", n).format(n=n)
+            if unreleased:
+                hint = _("Release again for {names} after their first sign-in.")
+                self.messages.warning(text, hint=hint.format(names=summarize_names(unreleased)))
+            else:
+                self.messages.success(text)
+
+        prompt = ConfirmPrompt(
+            ngettext("Release {n} report card", "Release {n} report cards", len(lines)),
+            _("New and changed cards are signed in your name. Each student sees only their own."),
+            _("&Sign and release"),
+        )
+        self._sign(lines, prompt, finish)
+
+    def _withdraw(self) -> None:
+        lines = [line for line in self.table.selected_rows() if line.card]
+        if not lines:
+            self.messages.error(InvalidInputError(_("Select a student who has a signed card.")))
+            return
+        names = summarize_names([line.tutee.name for line in lines])
+        prompt = ConfirmPrompt(
+            _("Withdraw the report card of {names}?").format(names=names),
+            _("The student will no longer see it, and the school will no longer confirm any copy of it."),
+            _("&Withdraw"),
+            danger=True,
+        )
+        withdraw = partial(signing.withdraw_cards, self.session, self.sheet, lines)
+        confirm(self, "withdraw_cards", prompt, self.messages, withdraw)
+
+
+def _cell_text(course: int, line: CardLine) -> str:
+    cell = line.cells.get(course)
+    if cell is None:
+        return ""
+    if cell.report is not None:
+        return format_grade(cell.report.figures, cell.report.override)
+    return _("Unreadable") if cell.is_unreadable else _("Missing")
+
+
+def _cell_tone(course: int, line: CardLine) -> str:
+    return "warning" if course in line.missing else ""

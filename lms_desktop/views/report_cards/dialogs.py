@@ -1,0 +1,114 @@
+"""The tutor group's dialogs: signing cards, and the courses that give no grades."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.report_cards import class_cards, signing
+from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, ClassSubject
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.gradebook.dialogs import add_progress_bar
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, relabel
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+class SignCardsDialog(Dialog):
+    """Signs the cards that need it, with progress, and passes all of them to `finish`. Cancel stops it."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        sheet: CardSheet,
+        lines: Sequence[CardLine],
+        prompt: ConfirmPrompt,
+        finish: Callable[[signing.SignedCards], Awaitable[None]],
+    ) -> None:
+        super().__init__(parent, "sign_cards", prompt.title, prompt.confirm_text, context.messages)
+        self._session = context.session
+        self._sheet = sheet
+        self._lines = lines
+        self._finish = finish
+        self.add(label(prompt.message, wrap=True))
+        if incomplete := [line.tutee.name for line in lines if line.can_sign and line.missing]:
+            text = _("Grades are still missing for {names}. Their cards will say so.")
+            self.add(Banner(text.format(names=summarize_names(incomplete)), "warning"))
+        self._bar = add_progress_bar(self)
+        self.on_submit = self._sign
+
+    async def _sign(self) -> None:
+        self._bar.setMaximum(len(self._lines) + 1)
+        self._bar.setValue(0)
+        self._bar.show()
+        sheet = await class_cards.reload_cards(self._session, self._sheet)
+        students = {line.student for line in self._lines}
+        lines = [line for line in sheet.lines if line.student in students]
+        signed = await signing.sign_cards(self._session, sheet, lines, self._bar.setValue)
+        if signed.skipped:
+            text = ngettext("{n} card was not made", "{n} cards were not made", len(signed.skipped))
+            reasons = (
+                _("Not for {names}: {reason}").format(names=name, reason=why) for name, why in signed.skipped
+            )
+            self.messages.warning(text.format(n=len(signed.skipped)), hint="\n".join(reasons))
+        if signed.cards:
+            await self._finish(signed)
+
+
+class ClassSubjectsDialog(Dialog):
+    """Lists who has yet to issue grades, and lets the tutor declare that a course gives none."""
+
+    def __init__(self, parent: QWidget, context: PageContext, sheet: CardSheet) -> None:
+        super().__init__(parent, "class_subjects", _("Subjects"), _("&Done"), context.messages, width=720)
+        self._session = context.session
+        self._sheet = sheet
+        self.cancel_button.hide()
+        self.table: Table[ClassSubject] = Table(
+            "class_subjects.table",
+            _("Subjects"),
+            [
+                Column(_("Course"), lambda row: row.title, strong=True),
+                Column(_("Instructors"), lambda row: row.teachers, muted=True),
+                Column(
+                    _("Status"), lambda row: self._badge(row)[0], 150, tone=lambda row: self._badge(row)[1]
+                ),
+            ],
+            identity=lambda row: row.course,
+            sortable=False,
+        )
+        self.table.setMinimumHeight(300)
+        self._toggle = button("", "class_subjects.toggle", on_click=self._on_toggle)
+        hint = _("A course that gives no grades, such as a club, is left off the cards in every term.")
+        self.add(label(hint, "muted", wrap=True), self.table, hbox(self._toggle, None))
+        self.table.row_selected.connect(self._on_selected)
+        self.table.set_rows(list(sheet.subjects.values()))
+        self._on_selected(None)
+
+    def _badge(self, subject: ClassSubject) -> tuple[str, str]:
+        if not subject.is_expected:
+            return _("Gives no grades"), ""
+        n = self._sheet.count_missing(subject.course)
+        return (_("Missing: {n}").format(n=n), "warning") if n else (_("Complete"), "success")
+
+    def _on_selected(self, subject: ClassSubject | None) -> None:
+        self._toggle.setEnabled(subject is not None and not self._sheet.course.archived)
+        is_skipped = subject is not None and not subject.is_expected
+        relabel(self._toggle, _("&Expect grades") if is_skipped else _("&Expect no grades"))
+
+    def _on_toggle(self) -> None:
+        if (subject := self.table.selected_row()) is not None:
+            self.tasks.start(self._save(subject), busy=self._toggle, on_error=self.show_error)
+
+    async def _save(self, subject: ClassSubject) -> None:
+        await class_cards.set_subject_expected(
+            self._session,
+            course=self._sheet.course.course,
+            subject=subject.course,
+            is_expected=not subject.is_expected,
+        )
+        self._sheet = await class_cards.reload_cards(self._session, self._sheet)
+        self.table.set_rows(list(self._sheet.subjects.values()))

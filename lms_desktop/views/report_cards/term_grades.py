@@ -1,0 +1,345 @@
+"""The page on which a course's instructors write and issue its term grades."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.report_cards import issuing
+from lms_desktop.client.report_cards.issuing import IssueState, TermLine, TermSheet
+from lms_desktop.client.report_cards.wording import describe_figures, format_grade, format_reported
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.report_cards.term_reports import MAX_OVERRIDE_LENGTH
+from lms_desktop.views.report_cards.editing import (
+    SHORTCUT_HELP,
+    ReportCommentEditor,
+    ReportTermChoice,
+    install_entry_keys,
+)
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.screen.student_links import student_link
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    menu_button,
+    set_visible,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit
+from lms_desktop.views.widgets.tables import Column, Table
+
+SIDE_WIDTH = 400
+_STATES = {
+    IssueState.NOT_ISSUED: (N_("Not issued"), ""),
+    IssueState.WAITING: (N_("Pending"), "accent"),
+    IssueState.ISSUED: (N_("Up to date"), "success"),
+    IssueState.OUT_OF_DATE: (N_("Out of date"), "warning"),
+    IssueState.CONFLICT: (N_("Conflict"), "danger"),
+}
+
+
+class TermGradesPage(Page):
+    """The route's key is the course, and its item the ID of a term or None."""
+
+    reload_on = (
+        Changes.GRADES
+        | Changes.SUBMISSIONS
+        | Changes.ASSIGNMENTS
+        | Changes.ATTENDANCE
+        | Changes.PEOPLE
+        | Changes.COURSES
+    )
+    shortcut_help = SHORTCUT_HELP
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._route = route
+        self._sheet: TermSheet | None = None
+        self._shown = 0
+        self._subtitle = ElidedLabel("", "muted")
+        self._term = ReportTermChoice("term_grades.term", context.zone)
+        self._term.activated.connect(lambda _index: self.refresh())
+        self.table: Table[TermLine] = Table(
+            "term_grades.students",
+            _("Students"),
+            [
+                Column(
+                    _("Student"),
+                    _name,
+                    strong=True,
+                    link=student_link(context, lambda line: (line.student, line.tutee.name)),
+                ),
+                Column(_("Grade"), self._grade, 110),
+                Column(
+                    _("Comment"),
+                    lambda line: " ".join(self.sheet.text(line).comment.split()),
+                    130,
+                    muted=True,
+                ),
+                Column(
+                    _("Status"),
+                    lambda line: self._badge(line)[0],
+                    130,
+                    tone=lambda line: self._badge(line)[1],
+                ),
+            ],
+            identity=lambda line: line.student,
+            sortable=False,
+            multi_select=True,
+        )
+        self.table.row_selected.connect(lambda _line: self._show_student())
+        self.table.row_activated.connect(lambda _line: self._override.setFocus())
+        more = menu_button(
+            "term_grades.more",
+            _("&Selected"),
+            [
+                ("issue", "send", _("&Issue ..."), lambda: self._confirm_issue(self.table.selected_rows())),
+                ("withdraw", "close", _("&Withdraw grade ..."), self._confirm_withdraw),
+            ],
+        )
+        self._issue = button(
+            _("&Issue all ..."),
+            "term_grades.issue",
+            kind="primary",
+            on_click=lambda: self._confirm_issue(self.sheet.due_lines()),
+        )
+        self._summary = ElidedLabel("", "small")
+        self._warnings = Banner("", "warning")
+        titles = vbox(label(_("Term grades"), "title"), self._subtitle, gap=2)
+        header = hbox(titles, self._term, more, self._issue, stretch=0)
+        body = hbox(vbox(self.table, self._summary, self._warnings, stretch=0), self._build_side(), gap=16)
+        self.set_content(wrap_layout(vbox(header, body, gap=14, margins=(24, 20, 24, 16), stretch=1)))
+        install_entry_keys(self, self.table, self._editor)
+
+    def _build_side(self) -> ScrollPage:
+        self._name = ElidedLabel("", "section")
+        self._override = line_edit("term_grades.grade", _("Grade"), "", MAX_OVERRIDE_LENGTH)
+        self._override.textEdited.connect(self._on_grade_edited)
+        self._editor = ReportCommentEditor("term_grades", _("&Comment"), self.context, self._route.key)
+        self._editor.edited.connect(self._show_edits)
+        self._editor.saved.connect(self._show_edits)
+        self._override.returnPressed.connect(self._editor.field.setFocus)
+        self._calculated = ElidedLabel("", "small")
+        self._figures = label("", wrap=True)
+        self._recipient = label("", "muted", wrap=True)
+        self._problem = Banner("", "warning")
+        self._side = ScrollPage(
+            self._name,
+            vbox(form_field(_("&Grade"), self._override), self._calculated, gap=4),
+            self._editor,
+            self._figures,
+            self._recipient,
+            self._problem,
+            None,
+            gap=10,
+            padding=0,
+        )
+        self._side.setFixedWidth(SIDE_WIDTH)
+        return self._side
+
+    @property
+    def sheet(self) -> TermSheet:
+        """What the page shows. It exists once the page has loaded."""
+        assert self._sheet is not None
+        return self._sheet
+
+    async def load(self) -> None:
+        term = self._term.show_terms(await load_terms(self.session), self._route.item)
+        drafts = self._sheet.drafts if self._sheet and self._sheet.term.id == term.id else None
+        self._sheet = await issuing.load_term_sheet(
+            self.session, course=self._route.key, term=term, drafts=drafts
+        )
+        self._subtitle.set_full_text(self.sheet.course.content.title)
+        self._warnings.set_message(" ".join(self.sheet.warnings), "warning")
+        self.table.set_rows(self.sheet.lines)
+        if self.sheet.lines and self.table.selected_row() is None:
+            self.table.select(self.sheet.lines[0].student)
+        self._show_edits()
+        if drafts is None:
+            self._editor.save()  # Text that an earlier visit could not send.
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        """Tutor groups are other courses, so changes of courses and people count wherever they are."""
+        own = changes.select(self.reload_on, course=self._route.key)
+        super().on_changes(own | changes.select(Changes.PEOPLE))
+
+    def on_leave(self) -> None:
+        self._editor.save()
+
+    def _grade(self, line: TermLine) -> str:
+        return self.sheet.text(line).override or _calculated(line) or "–"
+
+    def _badge(self, line: TermLine) -> tuple[str, str]:
+        state = self.sheet.state(line)
+        if state is IssueState.NOT_ISSUED and not line.tutee.tutor_group:
+            return _("No tutor group"), "danger"
+        text, tone = _STATES[state]
+        return _(text), tone
+
+    def _show_edits(self) -> None:
+        self.table.viewport().update()
+        states = Counter(map(self.sheet.state, self.sheet.lines))
+        text = _(
+            "Issued: {issued} of {total} · Out of date: {outdated} · Ctrl+Enter goes to the next student"
+        )
+        self._summary.set_full_text(
+            text.format(
+                issued=sum(line.latest is not None for line in self.sheet.lines),
+                total=len(self.sheet.lines),
+                outdated=states[IssueState.OUT_OF_DATE],
+            )
+        )
+        self._show_student()
+
+    def _show_student(self) -> None:
+        line = self.table.selected_row()
+        set_visible(self._side, bool(self.sheet.lines))
+        self._side.setEnabled(line is not None)
+        if line is None:
+            return
+        sheet = self.sheet
+        text = sheet.text(line)
+        can_edit = not sheet.course.archived
+        self._editor.show_text(
+            sheet.drafts, line.student, text, sheet.drafts.rival(line.student), can_edit=can_edit
+        )
+        self._name.set_full_text(_name(line))
+        self._show_grade(line, text.override)
+        self._override.setReadOnly(not can_edit)
+        self._figures.setText(describe_figures(line.figures) if line.figures else "")
+        recipient = sheet.recipients.get(line.tutee.tutor_group)
+        self._recipient.setText(_("Goes to {recipient}.").format(recipient=recipient) if recipient else "")
+        problems = [sheet.obstacle(line), _describe_replaced(line), *sheet.changes(line)]
+        self._problem.set_message("\n".join(filter(None, problems)), "warning")
+
+    def _show_grade(self, line: TermLine, override: str) -> None:
+        calculated = _calculated(line)
+        self._override.setPlaceholderText(calculated or _("No grade"))
+        is_same = self._shown == line.student
+        if not (is_same and self._override.hasFocus() and self._override.isModified()):
+            self._override.setText(override or calculated)
+            if self._override.hasFocus():
+                self._override.selectAll()
+        self._shown = line.student
+        if override:
+            hint = _("Overridden. Clear it to use the term total ({total}).").format(total=calculated or "–")
+        else:
+            hint = _("The term total, from released grades. Type to override it.")
+        self._calculated.set_full_text(hint)
+
+    def _on_grade_edited(self, text: str) -> None:
+        if (line := self.table.selected_row()) is not None:
+            self._editor.set_override("" if text.strip() == _calculated(line) else text)
+
+    def _confirm_issue(self, lines: Sequence[TermLine]) -> None:
+        sheet = self.sheet
+        ready = [line for line in lines if not sheet.obstacle(line)]
+        skipped = _describe_skipped(sheet, lines)
+        if not ready:
+            hint = "\n".join(skipped) or _(
+                "Issued grades are up to date. Select a student to issue theirs again."
+            )
+            self.messages.error(InvalidInputError(_("There is nothing to issue."), hint=hint))
+            return
+        self._editor.save()
+        groups = Counter(line.tutee.tutor_group for line in ready)
+        recipients = [
+            ngettext("{n} goes to {recipient}.", "{n} go to {recipient}.", n).format(
+                n=n, recipient=sheet.recipients[group]
+            )
+            for group, n in groups.items()
+        ]
+        note = _("Students see them once their form tutor releases the report cards.")
+        parts = ("\n".join(recipients), "\n".join(skipped), "\n".join(sheet.warnings), note)
+        title = ngettext("Issue {n} grade for {term}?", "Issue {n} grades for {term}?", len(ready))
+        prompt = ConfirmPrompt(
+            title.format(n=len(ready), term=sheet.term.name), "\n\n".join(filter(None, parts)), _("&Issue")
+        )
+        confirm(self, "issue_grades", prompt, self.messages, lambda: self._issue_reports(sheet, ready))
+
+    async def _issue_reports(self, sheet: TermSheet, lines: Sequence[TermLine]) -> None:
+        batch = await issuing.issue_reports(self.session, sheet, lines)
+        self.refresh()
+        if batch.rejected:
+            names = summarize_names([name for name, _reason in batch.rejected])
+            self.messages.warning(_("Not issued for {names}").format(names=names), hint=batch.rejected[0][1])
+        elif batch.pending_count:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+        else:
+            text = ngettext("{n} grade issued", "{n} grades issued", len(lines))
+            self.messages.success(text.format(n=len(lines)))
+
+    def _confirm_withdraw(self) -> None:
+        sheet = self.sheet
+        lines = [line for line in self.table.selected_rows() if line.issued]
+        if not lines:
+            self.messages.error(InvalidInputError(_("Select a student whose grade is issued.")))
+            return
+
+        async def withdraw() -> None:
+            sent = await issuing.withdraw_reports(self.session, sheet, lines)
+            if any(result.is_pending for result in sent):
+                self.messages.info(
+                    _("Saved on this computer. It will sync when the school network is available.")
+                )
+            self.refresh()
+
+        prompt = ConfirmPrompt(
+            _("Withdraw the grade of {names}?").format(
+                names=summarize_names([_name(line) for line in lines])
+            ),
+            _("The tutor group will see it as missing. Your comment is kept. Signed cards do not change."),
+            _("&Withdraw"),
+        )
+        confirm(self, "withdraw_grades", prompt, self.messages, withdraw)
+
+
+def _name(line: TermLine) -> str:
+    name = line.tutee.name
+    return name if line.tutee.is_enrolled else _("{name} (left)").format(name=name)
+
+
+def _calculated(line: TermLine) -> str:
+    return format_reported(line.figures.term) if line.figures else ""
+
+
+def _describe_replaced(line: TermLine) -> str:
+    if line.replaced is None or line.issued is None or line.queued:
+        return ""
+    other = line.replaced.content
+    text = _(
+        "{name} also issued this grade: {grade}, “{comment}”. The tutor group has the one from {winner}. "
+        "Issue it again to settle the conflict."
+    )
+    return text.format(
+        name=line.replaced.row.author_name,
+        grade=format_grade(other.figures, other.override),
+        comment=other.comment,
+        winner=line.issued.row.author_name,
+    )
+
+
+def _describe_skipped(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
+    """Name the students whose grades will not be issued, by reason."""
+    names: dict[str, list[str]] = {}
+    for line in sheet.lines:
+        if line in lines and sheet.obstacle(line):
+            names.setdefault(sheet.obstacle(line), []).append(line.tutee.name)
+        elif line not in lines and sheet.state(line) is IssueState.CONFLICT:
+            names.setdefault(_("There is a conflict. Select the student to see it."), []).append(
+                line.tutee.name
+            )
+    text = _("Not for {names}: {reason}")
+    return [text.format(names=summarize_names(own), reason=reason) for reason, own in names.items()]

@@ -1,0 +1,592 @@
+"""Term grades and report cards on a real node. Omar teaches a subject, and Tom is the form tutor."""
+
+import asyncio
+import hashlib
+import io
+from collections.abc import Awaitable, Callable
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import replace
+from pypdf import PdfReader, PdfWriter
+
+from lms_desktop.assessment.grading_scheme import GradingScheme, ScaleStep
+from lms_desktop.cli import verify
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.cohorts import cohorts, year_end
+from lms_desktop.client.courses import copy, course, staff
+from lms_desktop.client.courses.terms import save_terms
+from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
+from lms_desktop.client.gradebook import editing
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.inbox import InboxKind, load_inbox
+from lms_desktop.client.machines.restore import restore_school
+from lms_desktop.client.people import people
+from lms_desktop.client.records import read_blob, save_record
+from lms_desktop.client.recovery import lost_changes, restorer
+from lms_desktop.client.report_cards import checking, class_cards, issuing, signing
+from lms_desktop.client.report_cards.checking import CardVerdict
+from lms_desktop.client.report_cards.class_cards import CardSheet, CardState
+from lms_desktop.client.report_cards.drafts import ReportText, RivalText
+from lms_desktop.client.report_cards.issuing import IssueState, TermSheet
+from lms_desktop.client.report_cards.own_cards import load_own_card, load_own_cards
+from lms_desktop.client.report_cards.pdf import render_card
+from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
+from lms_desktop.client.session import Role, Session
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.records import get_records, list_records
+from lms_desktop.school.report_cards.cards import CardSeal, ReportCard
+from lms_desktop.school.report_cards.term_reports import (
+    AttendanceCounts,
+    ReportedTotal,
+    TermDraft,
+    TermFigures,
+    TermReport,
+    TutorComment,
+)
+from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
+from tests.e2e.gradebook.test_gradebook import add_column, paste, release, set_scheme
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.attendance import mark_lesson
+from tests.support.orphans import abandoned_history
+from tests.support.polling import eventually
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.terms import define_terms
+
+
+@dataclass
+class Year:
+    """Mia and Yusuf are in Tom's tutor group. Mia has 18 of 20 in Omar's course."""
+
+    room: Classroom
+    tom: Session
+    group: int
+    terms: list[SchoolTerm]
+
+    @property
+    def term(self) -> SchoolTerm:
+        return self.terms[0]
+
+    async def grades(self, session: Session | None = None) -> TermSheet:
+        room = self.room
+        return await issuing.load_term_sheet(session or room.instructor, course=room.course, term=self.term)
+
+    async def states(self) -> list[IssueState]:
+        sheet = await self.grades()
+        return list(map(sheet.state, sheet.lines))
+
+    async def issue(self, comment: str = "Works hard.") -> None:
+        room = self.room
+        await issue_all(room.instructor, room.course, self.term, {room.students[0]: ReportText("", comment)})
+
+    async def cards(self, session: Session | None = None, group: int = 0) -> CardSheet:
+        return await class_cards.load_card_sheet(
+            session or self.tom, course=group or self.group, term=self.term
+        )
+
+    async def card_states(self) -> list[CardState]:
+        sheet = await self.cards()
+        return list(map(sheet.state, sheet.lines))
+
+    async def release(self) -> list[ReportCard]:
+        return await release_all(self.tom, self.group, self.term)
+
+    async def verdict(self, file: bytes) -> CardVerdict:
+        return (await checking.check_file(self.room.admin.query, file)).verdict
+
+    async def add_instructor(self, name: str) -> Session:
+        return await add_instructor(self.room, name)
+
+    async def reset(self, session: Session) -> Session:
+        room = self.room
+        (account,) = (
+            row for row in await people.list_accounts(room.admin) if row.person == session.person.number
+        )
+        return await room.school.first_sign_in(
+            room.school.nodes[0], await people.reinvite(room.admin, person=account)
+        )
+
+
+async def add_instructor(room: Classroom, name: str) -> Session:
+    invitation = await people.add_person(
+        room.admin, person=people.NewPerson(name.lower(), name, Role.INSTRUCTOR)
+    )
+    return await room.school.first_sign_in(room.school.nodes[0], invitation)
+
+
+async def start_year(room: Classroom) -> Year:
+    tom = await add_instructor(room, "Tom")
+    year = Year(
+        room, tom, await add_tutor_group(room.admin, tom, room.students), await define_terms(room.admin)
+    )
+    await paste(room, "18")
+    await release(room, room.assignment)
+    return year
+
+
+def play(room: Classroom, scenario: Callable[[Year], Awaitable[None]]) -> None:
+    async def run() -> None:
+        await scenario(await start_year(room))
+
+    asyncio.run(run())
+
+
+def text_of(pdf: bytes) -> str:
+    return " ".join(" ".join(page.extract_text() for page in PdfReader(io.BytesIO(pdf)).pages).split())
+
+
+def test_card_matches_totals_computed_by_hand(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        mia, yusuf = classroom.students
+        overdue = await new_assignment(classroom, due_in_ms=-HOUR_MS)
+        spring = await new_assignment(classroom, due_in_ms=60 * DAY_MS)
+        oral = await add_column(classroom)
+        await set_scheme(classroom, GradingScheme(scale=(ScaleStep("C", 0), ScaleStep("B", 8000))))
+        await paste(classroom, "15\t18\t10\t6\n\t12")  # Yusuf's 12 stays a draft.
+        for assignment in (overdue, spring):
+            await release(classroom, assignment)
+        await editing.release_manual_grades(omar, course=classroom.course, item=oral)
+        today = to_local(await omar.now_ms(), omar.zone).date()
+        for number, mark in enumerate((Mark.PRESENT, Mark.LATE, Mark.ABSENT), 1):
+            await mark_lesson(omar, classroom.course, LessonKey(today, number), {mia.person.number: mark})
+        await mark_lesson(year.tom, year.group, LessonKey(today), {mia.person.number: Mark.EXCUSED})
+
+        sheet = await year.grades()
+        assert [line.figures for line in sheet.lines] == [
+            # (15 + 18) / 40 in the term. With the oral, which is in no term, 39 / 50.
+            TermFigures(ReportedTotal(8250, "B"), ReportedTotal(7800, "C"), 0, AttendanceCounts(1, 1, 1, 0)),
+            TermFigures(missing=1),
+        ]
+        assert sheet.warnings == (
+            "1 grade is not released, so it does not count.",
+            "These items are in no term: Oral.",
+        )
+        assert list(sheet.recipients.values()) == ["Form 8B (Tom)"]
+        later = await issuing.load_term_sheet(omar, course=classroom.course, term=year.terms[1])
+        assert later.lines[0].figures == TermFigures(
+            ReportedTotal(5000, "C"), ReportedTotal(7000, "C")
+        )  # 49 / 70
+
+        texts = {mia: ReportText("", "Works <b>hard</b>."), yusuf: ReportText("Incomplete", "Was ill.")}
+        await issue_all(omar, classroom.course, year.term, texts)
+        assert await load_own_cards(mia) == []
+        cards = await release_all(year.tom, year.group, year.term, {mia: "A good term."})
+        assert await load_own_card(mia, year.term.id) == cards[0]
+        hers, his = [text_of(await read_blob(year.tom, card.blob)) for card in cards]
+        for expected in (
+            mia.person.name,
+            "Form 8B",
+            "Autumn (This year)",
+            "Attended 0 of 1, 1 excused absence",
+            omar.person.name,
+            "82.5% (B)",
+            "Year so far: 78% (C)",
+            "Attended 2 of 3, 1 late arrival, 1 unexcused absence",
+            "Works <b>hard</b>.",
+            "A good term.",
+        ):
+            assert expected in hers
+        assert ("Incomplete" in his, "1 missing assignment" in his, "Works" in his) == (True, True, False)
+        assert [item.number for item in await load_inbox(mia) if item.kind is InboxKind.REPORT_CARD] == [
+            year.term.id
+        ]
+
+        await paste(classroom, "20", column=2)
+        await release(classroom, spring)
+        assert await year.states() == 2 * [IssueState.ISSUED], "the next term's grades change nothing"
+
+    play(classroom, scenario)
+
+
+def test_changes_after_issue_are_shown_and_never_applied_by_themselves(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        mia, yusuf = classroom.students
+        await year.issue()
+        first, _his = await year.release()
+        old_file = await read_blob(year.tom, first.blob)
+        await paste(classroom, "10")
+        await release(classroom, classroom.assignment)
+        today = to_local(await omar.now_ms(), omar.zone).date()
+        await mark_lesson(omar, classroom.course, LessonKey(today), {yusuf.person.number: Mark.PRESENT})
+        sheet = await year.grades()
+        assert [sheet.changes(line)[0] for line in sheet.due_lines()] == [
+            "Term total was “90%” and is now “50%”.",
+            "Attendance was “–” and is now “Attended 1 of 1”.",
+        ]
+        assert await year.card_states() == 2 * [CardState.RELEASED]
+
+        book = await load_gradebook(omar, course=classroom.course)
+        assert await issuing.count_outdated(omar, book) == {year.term: 2}
+        await issuing.issue_reports(omar, sheet, sheet.lines[:1])
+        assert await year.states() == [IssueState.ISSUED, IssueState.OUT_OF_DATE]
+        assert await year.card_states() == [CardState.OUT_OF_DATE, CardState.RELEASED]
+        cards = await year.cards()
+        await signing.sign_cards(year.tom, cards, cards.lines)
+        assert await year.card_states() == [CardState.SIGNED, CardState.RELEASED]
+        assert await load_own_card(mia, year.term.id) == first
+        assert await year.verdict(old_file) is CardVerdict.REPLACED
+        second, _his = await year.release()
+        assert [card.content for card in await load_own_cards(mia)] == [second]
+
+        sheet = await year.grades()
+        await issuing.withdraw_reports(omar, sheet, sheet.lines[:1])
+        sheet = await year.grades()
+        assert (sheet.state(sheet.lines[0]), sheet.text(sheet.lines[0]).comment) == (
+            IssueState.NOT_ISSUED,
+            "Works hard.",
+        )
+        cards = await year.cards()
+        assert [line.missing for line in cards.lines] == [[classroom.course], []]
+        await signing.withdraw_cards(year.tom, cards, cards.lines[:1])
+        assert await load_own_cards(mia) == []
+        for card in (first, second):
+            assert (await checking.check_code(mia.query, card.code)).verdict is CardVerdict.UNKNOWN
+
+        renamed = replace(year.term, name="Term 1", last=year.term.last - 50)
+        await save_terms(classroom.admin, [renamed], loaded=[year.term])
+        year.terms[0] = renamed
+        assert (await year.card_states())[1] is CardState.OUT_OF_DATE
+        assert [card.title for card in await load_own_cards(yusuf)] == ["Autumn (This year)"]
+        assert (await year.grades()).lines[0].figures == TermFigures(), "the work is now due after the term"
+
+    play(classroom, scenario)
+
+
+def test_a_modified_app_can_neither_read_nor_redirect_reports(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        mia, yusuf = classroom.students
+        number = mia.person.number
+        eve = await year.add_instructor("Eve")
+        club = (await course.create_course(eve, Course("Form 8B", "", ""))).record_id
+        await course.enrol(eve, course=club, students=(number,))
+        (cohort,) = await eve.query(list_cohorts)
+        await cohorts.link_cohort(eve, course=club, cohort=cohort.cohort)
+        with pytest.raises(CommandRejectedError):
+            await set_tutor_group(eve, cohort=cohort.cohort, course=club)
+        await year.issue("x")
+        hers, his = await omar.query(list_records, TermReport.TYPE, 0, classroom.course)
+        assert len(hers.ciphertext) == len(his.ciphertext)
+        for reader, keys_of in (
+            (classroom.admin, 0),
+            (classroom.admin, year.group),
+            (eve, club),
+            (mia, year.group),
+        ):
+            (row,) = await reader.query(get_records, (hers.item,), keys_of)
+            with pytest.raises(CannotDecryptError):
+                await reader.decryptor.decrypt_as_staff(row, TermReport)
+        (draft,) = await omar.query(list_records, TermDraft.TYPE, 0, classroom.course)
+        (row,) = await year.tom.query(get_records, (draft.item,), year.group)
+        with pytest.raises(CannotDecryptError):
+            await year.tom.decryptor.decrypt_as_staff(row, TermDraft)
+
+        card, _his = await year.release()
+        report = TermReport(club, TermFigures(), "", "")
+        seal = CardSeal(year.term.id, bytes(32))
+        for author, content, where, slot in (
+            (omar, report, classroom.course, year.term.id),
+            (eve, replace(report, tutor_group=year.group), classroom.course, year.term.id),
+            (eve, card, club, year.term.id),
+            (eve, seal, club, card.code + 1),
+            (year.tom, seal, year.group, card.code),
+        ):
+            with pytest.raises(CommandRejectedError):
+                await save_record(author, content, course=where, student=number, slot=slot)
+        (row,) = await yusuf.query(list_records, ReportCard.TYPE, number, year.group)
+        with pytest.raises(CannotDecryptError):
+            yusuf.decryptor.decrypt_as_student(row, ReportCard)
+        check = await checking.check_code(yusuf.query, card.code)
+        readers = (year.tom, mia, yusuf, omar, classroom.admin)
+        assert [await checking.load_checked_card(each, check) for each in readers] == [
+            card,
+            card,
+            None,
+            None,
+            None,
+        ]
+
+        cards = await year.cards()
+        assert [
+            (subject.teachers, cards.count_missing(key))
+            for key, subject in cards.subjects.items()
+            if key == club
+        ] == [("Eve", 2)]
+        assert "Eve" in text_of(await read_blob(mia, card.blob)).partition("Subjects without a grade yet")[2]
+        await class_cards.set_subject_expected(year.tom, course=year.group, subject=club, is_expected=False)
+        assert [line.missing for line in (await year.cards()).lines] == [[], []]
+
+        garbage = TermReport(year.group, TermFigures(), "", "\0")
+        await save_record(eve, garbage, course=club, student=number, slot=year.term.id)
+        await class_cards.set_subject_expected(year.tom, course=year.group, subject=club, is_expected=True)
+        cards = await year.cards()
+        cards.comments.edit(number, ReportText(comment="Needs a new card."))
+        signed = await signing.sign_cards(year.tom, cards, cards.lines)
+        assert [line.cells[club].is_unreadable for line in cards.lines] == [True, False]
+        assert [(name, "cannot be opened" in why) for name, why in signed.skipped] == [
+            (mia.person.name, True)
+        ]
+
+    play(classroom, scenario)
+
+
+def test_an_altered_file_is_detected(classroom: Classroom, tmp_path: Path) -> None:
+    async def scenario(year: Year) -> None:
+        await year.issue()
+        card, _his = await year.release()
+        file = await read_blob(year.tom, card.blob)
+        assert await year.verdict(file) is CardVerdict.GENUINE
+
+        writer = PdfWriter(io.BytesIO(file), incremental=True)
+        writer.pages[0].merge_page(writer.pages[0].rotate(0))
+        writer.write(appended := io.BytesIO())
+        assert await year.verdict(appended.getvalue()) is CardVerdict.ALTERED
+        PdfWriter(clone_from=io.BytesIO(file)).write(resaved := io.BytesIO())
+        assert await year.verdict(resaved.getvalue()) is CardVerdict.UNSIGNED
+
+        subject = replace(card.text.subjects[0], override="100%")
+        text = replace(card.text, subjects=(subject,))
+        forged = await render_card(text, card.code, card.signer, card.signed, year.tom.zone)
+        report = GradeReport.extract(file)
+        assert await year.verdict(forged + file[file.rindex(REPORT_MARKER) :]) is CardVerdict.ALTERED
+        resigned = replace(report, pdf_sha256=hashlib.sha256(forged).digest())
+        resigned = resigned.sign(year.tom.cluster_id, year.tom.keys.signing)  # as with a stolen key
+        assert await year.verdict(resigned.append_to(forged)) is CardVerdict.ALTERED
+
+        assert checking.parse_code(" 1234-5678 9012") == 123456789012
+        with pytest.raises(InvalidInputError, match="12 digits"):
+            checking.parse_code("1234")
+        (tmp_path / "card.pdf").write_bytes(file)
+        (tmp_path / "forged.pdf").write_bytes(resigned.append_to(forged))
+
+    play(classroom, scenario)
+    data = str(classroom.school.nodes[0].data)
+    codes = [verify.main([str(tmp_path / name), "--data", data]) for name in ("card.pdf", "forged.pdf")]
+    assert codes == [verify.EXIT_VALID, verify.EXIT_INVALID]
+
+
+def test_signing_that_is_cancelled_before_the_seal_is_repeated(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        cards = await year.cards()
+        with patch.object(signing, "CardSeal", side_effect=InterruptedError), pytest.raises(InterruptedError):
+            await signing.sign_cards(year.tom, cards, cards.lines)
+        assert await year.card_states() == [CardState.OUT_OF_DATE, CardState.UNSIGNED]
+        for card in await year.release():
+            assert await year.verdict(await read_blob(year.tom, card.blob)) is CardVerdict.GENUINE
+
+    play(classroom, scenario)
+
+
+def test_students_move_between_tutor_groups_and_classes(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        admin = classroom.admin
+        omar = classroom.instructor
+        mia = classroom.students[0]
+        await year.issue()
+        first, _his = await year.release()
+        (old,) = await admin.query(list_cohorts)
+        stale = await year.grades()
+        ana = await year.add_instructor("Ana")
+        other = await add_tutor_group(admin, ana, [mia], "Form 8C")
+        sheet = await year.grades()
+        assert "different tutor groups" in sheet.obstacle(sheet.lines[0])
+        await cohorts.save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia.person.number])
+        assert len((await issuing.issue_reports(omar, stale, stale.lines)).rejected) == 1
+
+        await course.unenrol(omar, course=classroom.course, student=mia.person.number)
+        sheet = await year.grades()
+        assert list(sheet.recipients.values()).count("Form 8C (Ana)") == 1
+        assert [sheet.changes(line) for line in sheet.lines] == [[], ["The student has a new tutor group."]]
+        assert (await year.cards(ana, other)).lines[0].cells == {}
+        await year.issue()
+        assert [line.can_sign for line in (await year.cards()).lines] == [False, True]
+        assert (await year.cards()).lines[0].cells == {}, "the former tutor no longer gets her grades"
+        assert await load_own_card(mia, year.term.id) == first
+        (second,) = await release_all(ana, other, year.term)
+        assert second.text.subjects == first.text.subjects
+        assert [card.content for card in await load_own_cards(mia)] == [second]
+        assert await year.verdict(await read_blob(mia, first.blob)) is CardVerdict.REPLACED
+
+        await set_tutor_group(admin, cohort=old.cohort, course=None)
+        sheet = await year.grades()
+        with pytest.raises(InvalidInputError, match="no tutor group"):
+            await issuing.issue_reports(omar, sheet, sheet.lines)
+
+    play(classroom, scenario)
+
+
+def test_cards_follow_new_keys_the_year_end_and_erasure(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        admin = classroom.admin
+        await year.issue()
+        card, his = await release_all(year.tom, year.group, year.term, {classroom.students[0]: "Kind."})
+        file = await read_blob(year.tom, card.blob)
+        ana = await year.add_instructor("Ana")
+        await staff.set_staff(year.tom, course=year.group, people=(ana.person.number, year.tom.person.number))
+        year.tom = await year.reset(year.tom)
+        with pytest.raises(CannotDecryptError):
+            await year.cards()
+        await staff.set_staff(ana, course=year.group, people=(ana.person.number,))
+        year.tom = ana
+        assert await year.card_states() == 2 * [CardState.RELEASED]
+        assert await year.verdict(file) is CardVerdict.GENUINE
+        for session, number in ((classroom.instructor, classroom.course), (ana, year.group)):
+            assert not (await copy.preview_copy(session, course=number, days=365)).records
+
+        await year_end.end_year(admin, courses=[classroom.course, year.group])
+        mia = await year.reset(classroom.students[0])
+        with pytest.raises(CannotDecryptError):
+            await load_own_card(mia, year.term.id)
+        await Rewrapper(ana).run()
+        assert await load_own_card(mia, year.term.id) == card
+        assert await year.release() == [card, his]
+
+        sheet = await year.grades()
+        sheet.drafts.edit(mia.person.number, ReportText("", "Typed before the erasure"))
+        content = await erasure.find_personal_content(admin, person=mia.person.number)
+        await erasure.erase(admin, entries=content.own, reason="Left", person=mia.person.number)
+        for kind in (TermDraft, TermReport, TutorComment, ReportCard, CardSeal):
+            for number in (classroom.course, year.group):
+                assert await admin.query(list_records, kind.TYPE, 0, number, student=mia.person.number) == []
+        assert (await year.grades()).drafts.text(mia.person.number) is None
+        assert await year.verdict(file) is CardVerdict.UNKNOWN
+        assert [line.card.content for line in (await year.cards()).lines if line.card] == [his]
+
+    play(classroom, scenario)
+
+
+def test_typed_comments_survive_and_rival_ones_are_shown(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        mia = classroom.students[0].person.number
+        await staff.set_staff(
+            omar, course=classroom.course, people=(omar.person.number, year.tom.person.number)
+        )
+        (await year.grades()).drafts.edit(mia, ReportText("", "Half a \u202asent"))
+        await omar.local_autosaves.flush()
+        mine = (await year.grades(await sign_in(classroom.school, "omar"))).drafts
+        theirs = (await year.grades(year.tom)).drafts
+        assert (mine.is_only_here(mia), theirs.text(mia)) == (True, None)
+        theirs.edit(mia, ReportText("A", "Excellent."))
+        await mine.save()
+        await theirs.save()
+        for edit in range(2):
+            theirs.edit(mia, ReportText("A", f"Excellent{edit}"))
+            await theirs.save()
+        await mine.load()
+        assert not mine.is_only_here(mia)
+        rival = RivalText(omar.person.name, ReportText("", "Half a sent"))
+        assert (mine.rival(mia), theirs.rival(mia)) == (rival, rival)
+        sheet = await year.grades()
+        assert (sheet.state(sheet.lines[0]), sheet.due_lines()) == (IssueState.CONFLICT, [sheet.lines[1]])
+        await mine.resolve(mia, rival.text)
+        await theirs.load()
+        assert (theirs.text(mia), theirs.rival(mia)) == (rival.text, None)
+
+    play(classroom, scenario)
+
+
+@pytest.mark.slow
+def test_co_teachers_who_issue_without_a_quorum_see_the_conflict(lab: Classroom) -> None:
+    async def scenario() -> None:
+        omar = lab.instructor
+        mia = lab.students[0]
+        ines = lab.admin
+        await staff.set_staff(omar, course=lab.course, people=(omar.person.number, ines.person.number))
+        year = Year(lab, ines, await add_tutor_group(ines, ines, [mia]), await define_terms(ines))
+        for node in lab.school.nodes[1:]:
+            node.kill()
+
+        async def is_offline() -> bool:
+            return not (await omar.status()).quorum
+
+        await eventually(is_offline)
+        for teacher, grade in ((omar, "B"), (ines, "A")):
+            await issue_all(teacher, lab.course, year.term, {mia: ReportText(grade, "")})
+        assert (await year.states())[0] is IssueState.WAITING
+        cards = await year.cards()
+        with pytest.raises(InvalidInputError, match="unavailable"):
+            await signing.sign_cards(ines, cards, cards.lines)
+        await lab.school.nodes[1].restart()
+
+        async def has_synced() -> bool:
+            return not (await omar.uncommitted_ids() or await ines.uncommitted_ids())
+
+        await eventually(has_synced)
+        for teacher in (ines, omar):
+            sheet = await year.grades(teacher)
+            line = sheet.lines[0]
+            assert sheet.state(line) is IssueState.CONFLICT
+            assert {record.content.override for record in (line.issued, line.replaced) if record} == {
+                "A",
+                "B",
+            }
+        await issuing.issue_reports(omar, sheet, [line])
+        assert (await year.states())[0] is IssueState.ISSUED
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_cards_survive_a_restore(classroom: Classroom, tmp_path: Path) -> None:
+    (share := tmp_path / "share").mkdir()
+    (machine,) = create_demo_nodes(tmp_path / "new", ("R",))
+
+    async def scenario(year: Year) -> None:
+        await year.issue()
+        card, _his = await year.release()
+        await back_up(classroom.admin, share)
+        await machine.restart()
+        await restore_school(
+            machine.link,
+            backup=next(share.glob("*/*.list")),
+            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+            username="ines",
+            passphrase=classroom.passphrase("ines"),
+            on_progress=lambda done, total: None,
+        )
+        await wait_for_voters((machine,))
+        year.tom = await sign_in(classroom.school, "tom", machine)
+        assert await year.card_states() == 2 * [CardState.RELEASED]
+        check = await checking.check_file(year.tom.query, await read_blob(year.tom, card.blob))
+        assert check.verdict is CardVerdict.GENUINE
+
+    with closing(machine):
+        play(classroom, scenario)
+
+
+@pytest.mark.slow
+def test_cards_lost_in_a_disaster_recovery_are_restored_with_their_numbers(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        async with abandoned_history(classroom):
+            await year.issue()
+            card, _his = await year.release()
+            file = await read_blob(year.tom, card.blob)
+        omar, year.tom, mia = [await sign_in(classroom.school, name) for name in ("omar", "tom", "mia")]
+        await eventually(lambda: lost_changes.count_lost_changes(omar))
+        assert (await checking.check_file(mia.query, file)).verdict is CardVerdict.UNKNOWN
+        for author in (omar, year.tom):
+            assert (
+                await restorer.restore_changes(author, (await lost_changes.load_lost_changes(author)).own)
+                == {}
+            )
+        assert await year.card_states() == 2 * [CardState.RELEASED]
+        assert await load_own_card(mia, year.term.id) == card
+        assert (await checking.check_file(mia.query, file)).verdict is CardVerdict.GENUINE
+
+    play(classroom, scenario)

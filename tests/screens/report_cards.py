@@ -1,0 +1,77 @@
+"""Screenshots of term grades and report cards. They add terms and a course, so they are taken last."""
+
+from PySide6.QtGui import QAction
+from PySide6.QtWidgets import QLineEdit, QPushButton
+
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.client.report_cards.figures import term_to_report
+from lms_desktop.client.report_cards.wording import format_code
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups
+from lms_desktop.views.cohorts.cohorts import CohortsDialog
+from lms_desktop.views.cohorts.tutor_group import TutorGroupDialog
+from lms_desktop.views.report_cards.card_view import CheckCardDialog
+from lms_desktop.views.screen.page import Route
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.terms import define_terms
+from tests.views.barrier import wait_until_shown
+from tests.views.camera import Camera
+from tests.views.school import current_page, open_session, open_window, sign_in
+
+COMMENT = (
+    "Mia explains her reasoning clearly and helps others. She should test her programs before submitting."
+)
+
+
+async def report_card_screens(camera: Camera, school: DemoSchool) -> None:
+    ines, omar, mia, yusuf = [await open_session(school, name) for name in ("ines", "omar", "mia", "yusuf")]
+    course = next(row.course for row in await list_courses(omar) if "Algorithms" in row.content.title)
+    term = term_to_report(await load_terms(ines) or await define_terms(ines), await ines.now_ms(), ines.zone)
+    groups = await ines.query(list_tutor_groups)
+    group = groups[0].course if groups else await add_tutor_group(ines, ines, [mia, yusuf])
+    await issue_all(
+        omar, course, term, {mia: ReportText("", COMMENT), yusuf: ReportText("B+", "Steady work.")}
+    )
+    card, _other = await release_all(ines, group, term, {mia: "A very good term."})
+
+    window = open_window(school, "A", camera.size)
+    await sign_in(school, window, "omar")
+    await camera.capture_page("term-grades", window, Route("term_grades", course, "Term grades", term.id))
+    (issue,) = window.findChildren(QAction, "term_grades.more.issue")
+    issue.trigger()
+    await camera.capture_open_dialog("term-grades-issue", window, "issue_grades")
+    await window.shutdown()
+    window.close()
+
+    window = open_window(school, "A", camera.size)
+    await sign_in(school, window, "ines")
+    await camera.capture_page("report-cards", window, Route("report_cards", group, "Form 8B"))
+    (subjects,) = window.findChildren(QAction, "report_cards.more.subjects")
+    subjects.trigger()
+    await camera.capture_open_dialog("report-cards-subjects", window, "class_subjects")
+    (release,) = window.findChildren(QPushButton, "report_cards.release")
+    release.click()
+    await camera.capture_open_dialog("report-cards-release", window, "sign_cards")
+    page = current_page(window)
+    check = CheckCardDialog(page, page.context)
+    check.open()
+    (number,) = check.findChildren(QLineEdit, "check_card.number")
+    number.setText(format_code(card.code))
+    check.submit()
+    await wait_until_shown(lambda: not check.tasks.running)
+    await camera.capture_open_dialog("report-card-check", window, "check_card")
+    await camera.capture_dialog("classes-tutor-groups", window, CohortsDialog(page, page.context))
+    cohort = next(row for row in await ines.query(list_cohorts) if group in row.courses)
+    await camera.capture_dialog("tutor-group", window, TutorGroupDialog(page, page.context, cohort, group))
+    await window.shutdown()
+    window.close()
+
+    window = open_window(school, "A", camera.size)
+    await sign_in(school, window, "mia")
+    await camera.capture_page("grades-with-report-card", window, Route("grades"))
+    await camera.capture_page("report-card", window, Route("report_card", term.id, "Report card"))
+    await window.shutdown()
+    window.close()

@@ -1,0 +1,35 @@
+"""Report cards on the web page."""
+
+from lms_desktop.client.courses.course import unenrol
+from lms_desktop.client.records import read_blob
+from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.web.screens import report_cards
+from tests.e2e.lab import Classroom
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.terms import define_terms
+from tests.web.test_app import Phone, with_phone
+from tests.web.test_screens import Tab
+
+
+def test_student_reads_and_downloads_their_card_after_leaving_the_tutor_group(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        staff = classroom.instructor
+        mia, yusuf = classroom.students
+        group = await add_tutor_group(classroom.admin, staff, classroom.students)
+        term, *_later = await define_terms(classroom.admin)
+        await issue_all(
+            staff, classroom.course, term, {mia: ReportText("A", "Hers"), yusuf: ReportText("", "His")}
+        )
+        card, _his = await release_all(staff, group, term)
+        await unenrol(staff, course=group, student=mia.person.number)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            assert term.full_name in await tab.open("grades")
+            shown = await tab.open(f"report-card/{term.id}")
+            assert ("Hers" in shown, "His" in shown) == (True, False)
+            effect = await report_cards.save(app, term=str(term.id))
+        assert effect.download is not None
+        assert effect.download[1] == await read_blob(staff, card.blob)
+        assert not any(b"Hers" in value or b"%PDF" in value for value in phone.storage.values())
+
+    with_phone(classroom, scenario)
