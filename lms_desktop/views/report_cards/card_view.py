@@ -134,7 +134,10 @@ class CheckCardDialog(Dialog):
 
     def _choose(self) -> None:
         choose_file(
-            self, _("Check a report card"), "PDF (*.pdf)", lambda path: self._start(self._check_file(path))
+            self,
+            _("Check a report card"),
+            _("PDF documents (*.pdf)"),
+            lambda path: self._start(self._check_file(path)),
         )
 
     def _start(self, check: Awaitable[CardCheck]) -> None:
