@@ -386,7 +386,12 @@ class Session:
                 raise FeatureUnavailableError
 
     async def send(
-        self, command: Command | Callable[[CommandRef], Command], *, label: str, wait_s: float | None = None
+        self,
+        command: Command | Callable[[CommandRef], Command],
+        *,
+        label: str,
+        wait_s: float | None = None,
+        command_id: CommandRef | None = None,
     ) -> WriteResult:
         """Sign a command with the next sequence number, add it to the outbox and wait for its outcome.
 
@@ -394,6 +399,8 @@ class Session:
             command: The command, or a factory that receives its ID in order to encrypt items for it.
             label: User-facing description of the change.
             wait_s: Time to wait before returning a pending result. Defaults to `timeouts.commit_s`.
+            command_id: From `new_command_id`, in place of the next sequence number. A caller that has stored
+                it can look the command up after a lost reply.
 
         Raises:
             InvalidInputError: A field is invalid.
@@ -403,11 +410,12 @@ class Session:
         """
         keys = self.keys
         async with self._write_lock:
-            command_id = CommandRef(self.person.number, self._client_session, self._seq)
+            numbering = self._use_sequence_numbers(1) if command_id is None else contextlib.nullcontext()
+            command_id = command_id or CommandRef(self.person.number, self._client_session, self._seq)
             built = command if isinstance(command, Command) else command(command_id)
             await self.require_supported(built)
             envelope = self.sign(keys, command_id, built)
-            with self._use_sequence_numbers(1):
+            with numbering:
                 item = await self.enqueue(envelope, None, label)
         return WriteResult(await self.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)
 

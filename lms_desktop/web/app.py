@@ -170,9 +170,19 @@ class App:
 
     async def save_autosave(self, name: str, text: str) -> None:
         """Save text on the device, even offline. Empty text deletes it. Raises `FileWriteError`."""
-        await self._storage.write(
-            {f"{await self._owner()}draft/{name}": text.encode(errors="replace") or None}
-        )
+        owner = await self._owner()
+        if text:
+            await self._storage.write({f"{owner}draft/{name}": text.encode(errors="replace")})
+        else:
+            await self._storage.write(dict.fromkeys([f"{owner}draft/{name}", f"{owner}sending/{name}"]))
+
+    async def load_send_attempt(self, name: str) -> bytes:
+        """Return what `save_send_attempt` stored for an autosave, or b""."""
+        return await self._storage.read(f"{await self._owner()}sending/{name}") or b""
+
+    async def save_send_attempt(self, name: str, attempt: bytes) -> None:
+        """Record an attempt to send an autosave, until that is deleted. Raises `FileWriteError`."""
+        await self._storage.write({f"{await self._owner()}sending/{name}": attempt})
 
     async def _owner(self) -> str:
         """Prefer this tab's student, since another tab may have paired the browser with somebody else."""

@@ -3,6 +3,7 @@
     device                       `app.PairedDevice`
     screen/ADDRESS               `screen_cache.ScreenCopy`, of the student who is paired now
     OWNER/draft/NAME             typed text, in UTF-8
+    OWNER/sending/NAME           the latest attempt to send it (`sending`)
     OWNER/selection/ASSIGNMENT   `selections.StoredSelection`
     OWNER/selected/ASSIGNMENT/.. the originals, reduced copies and thumbnails of its files
     OWNER/upload/ID              `uploads.StoredUpload`

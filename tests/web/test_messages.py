@@ -3,7 +3,7 @@
 import pytest
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.web.elements import call
 from lms_desktop.web.screens import messages
@@ -81,5 +81,62 @@ def test_student_starts_a_thread_and_reads_the_class_answer(classroom: Classroom
             await course.unenrol(staff, course=classroom.course, student=phone.student.person.number)
             await tab.open("messages")
             assert "no longer in this course" in await tab.follow("Is there a test?")
+
+    with_phone(classroom, scenario)
+
+
+@pytest.mark.parametrize("lost_after", ["Submit", "ListOutbox"])
+def test_retry_after_a_lost_confirmation_sends_the_message_once(
+    classroom: Classroom, lost_after: str
+) -> None:
+    staff = classroom.instructor
+
+    async def scenario(phone: Phone) -> None:
+        question = (
+            await threads.ask_instructor(phone.student, course=classroom.course, text="Why?")
+        ).record_id
+
+        async def replies() -> list[str]:
+            return [post.text for post in (await threads.load_thread(staff, question=question)).posts[1:]]
+
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.wait_for("To do")
+            await tab.open(f"thread/{question}")
+            await tab.run(tab.find("input"), text="OK")
+            phone.cut_at = lost_after, phone.sent.count(lost_after) + 1
+            with pytest.raises(NodeUnreachableError):
+                await tab.press("Send", text="OK")
+        assert await eventually(replies) == ["OK"]
+        phone.is_online = True
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.open(f"thread/{question}")
+            assert (await tab.press("Send", text=tab.find("value"))).message == "Sent to your instructor"
+            assert await replies() == ["OK"]
+            await tab.press("Send", text="OK")  # typed again, on purpose
+            assert await replies() == ["OK", "OK"]
+
+    with_phone(classroom, scenario)
+
+
+def test_a_rejected_message_can_be_sent_again(classroom: Classroom) -> None:
+    staff = classroom.instructor
+
+    async def scenario(phone: Phone) -> None:
+        student = phone.student.person.number
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.open("new-message")
+            await tab.press("Send", text="First")
+            await tab.follow("First")
+            await course.archive_course(staff, course=classroom.course, archived=True)
+            with pytest.raises(CommandRejectedError):
+                await tab.press("Send", text="Second")
+            await course.archive_course(staff, course=classroom.course, archived=False)
+            await tab.press("Send", text="Second")
+            (thread,) = await threads.list_threads_with(staff, student=student)
+            posts = (await threads.load_thread(staff, question=thread.question)).posts
+            assert [post.text for post in posts] == ["First", "Second"]
 
     with_phone(classroom, scenario)

@@ -24,7 +24,7 @@ from lms_desktop.client.encryption import (
 )
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.files import printouts
-from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.client.tutor import conversations
 from lms_desktop.client.tutor.conversations import to_transcript_entries, to_transcript_quotes
 from lms_desktop.client.tutor.exchanges import Exchange
@@ -240,7 +240,7 @@ async def load_counts(session: Session) -> DiscussionCountsRow:
     return row
 
 
-async def ask_instructor(
+async def ask_instructor(  # noqa: PLR0913
     session: Session,
     *,
     course: int,
@@ -249,6 +249,7 @@ async def ask_instructor(
     conversation: bytes | None = None,
     pages: Sequence[Source] = (),
     quiz_item: int | None = None,
+    command_id: CommandRef | None = None,
 ) -> WriteResult:
     """Start a private thread, encrypted for the student and the course staff.
 
@@ -257,6 +258,7 @@ async def ask_instructor(
         pages: Passages of the course materials to cite.
         quiz_item: The index of a question of the quiz `assignment`. Rules version 1 cannot store it, so name
             the question in `text` too.
+        command_id: As for `Session.send`.
 
     Raises:
         InvalidInputError: The text is empty or too long, or there are too many citations.
@@ -277,11 +279,17 @@ async def ask_instructor(
             ),
         ),
         label=_("Question to the instructor"),
+        command_id=command_id,
     )
 
 
 async def post_reply(
-    session: Session, *, question: int, text: str, pages: Sequence[Source] = ()
+    session: Session,
+    *,
+    question: int,
+    text: str,
+    pages: Sequence[Source] = (),
+    command_id: CommandRef | None = None,
 ) -> WriteResult:
     """Add a private reply to a thread, as its student or as staff. Fails as `ask_instructor` does."""
     row = await _get_thread_row(session, question)
@@ -300,6 +308,7 @@ async def post_reply(
             ),
         ),
         label=_("Message to the instructor") if own else _("Reply to {name}").format(name=row.name),
+        command_id=command_id,
     )
 
 

@@ -1,13 +1,14 @@
 """Private messages with course staff, and class answers. The device keeps only text that is not sent yet."""
 
 import asyncio
+from collections.abc import Awaitable, Callable
 
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.formatting import format_datetime, format_time_ago, now_ms
 from lms_desktop.client.messages import threads as api
 from lms_desktop.client.messages.threads import Post, PublishedAnswer, ThreadSummary
-from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.messages.threads import ReplyRow, ThreadState, list_unread_replies
 from lms_desktop.text.tex_text import replace_tex
@@ -33,6 +34,7 @@ from lms_desktop.web.elements import (
     text_field,
 )
 from lms_desktop.web.screens.sources import source_card
+from lms_desktop.web.sending import send_once
 
 
 async def unread_badge(app: App) -> Element | None:
@@ -160,14 +162,18 @@ async def mark_read(app: App, *, item: str) -> None:
 
 
 async def send_reply(app: App, *, question: str, text: str) -> Effect:
-    sent = await api.post_reply(await app.session(), question=int(question), text=text)
-    return await _finish_send(app, sent, f"reply/{question}")
+    async def send(command_id: CommandRef) -> WriteResult:
+        session = await app.session()
+        return await api.post_reply(session, question=int(question), text=text, command_id=command_id)
+
+    return await _send(app, f"reply/{question}", text, send)
 
 
-async def _finish_send(app: App, sent: WriteResult, autosave: str, go: str = "") -> Effect:
-    await app.save_autosave(autosave, "")
+async def _send(
+    app: App, autosave: str, text: str, send: Callable[[CommandRef], Awaitable[WriteResult]], go: str = ""
+) -> Effect:
     message = _("Sent to your instructor")
-    if sent.is_pending:
+    if await send_once(app, autosave, text, send) is None:
         message = _("Your message will be delivered later. If you need help now, go to an adult.")
     return Effect(message, go=go, fields={autosave: ""})
 
@@ -228,7 +234,10 @@ def _readers_note() -> Element:
 
 
 async def send_new(app: App, *, course: str, assignment: str, text: str) -> Effect:
-    sent = await api.ask_instructor(
-        await app.session(), course=int(course), assignment=int(assignment) or None, text=text
-    )
-    return await _finish_send(app, sent, f"message/{course}/{assignment}", link("messages"))
+    async def send(command_id: CommandRef) -> WriteResult:
+        about = int(assignment) or None
+        return await api.ask_instructor(
+            await app.session(), course=int(course), assignment=about, text=text, command_id=command_id
+        )
+
+    return await _send(app, f"message/{course}/{assignment}", text, send, link("messages"))
