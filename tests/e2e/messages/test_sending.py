@@ -1,26 +1,32 @@
 """Messages that staff start, on real nodes: recipients, retries, outages, key resets and erasure."""
 
 import asyncio
+import zipfile
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.courses import course, extensions, staff
+from lms_desktop.client.courses import copy, course, extensions, staff
 from lms_desktop.client.courses.audience import assign_to
+from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.messages.sending import SendReport
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.messages.threads import get_thread
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, sign_in, submit_file
 from tests.e2e.people.test_lost_passphrase import add_colleague
+from tests.support.async_tests import async_test
+from tests.support.discussions import add_topic
 from tests.support.polling import eventually
 
 TEXT = "Your essay is missing."
@@ -160,3 +166,36 @@ def test_message_survives_a_change_of_staff_and_a_reset_until_the_student_is_era
         assert await texts(classroom.students[1]) == [TEXT]
 
     asyncio.run(run())
+
+
+@async_test
+async def test_a_course_copy_and_an_export_have_no_messages_or_posts(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    instructor = classroom.instructor
+    student = classroom.students[0]
+    await send(classroom)
+    asked = await threads.ask_instructor(
+        student, course=classroom.course, assignment=classroom.assignment, text=TEXT
+    )
+    await threads.post_reply(instructor, question=asked.record_id, text=TEXT)
+    await threads.publish_class_answer(
+        instructor, course=classroom.course, question=asked.record_id, title=TEXT, text=TEXT
+    )
+    await write_post(student, assignment=await add_topic(classroom), text=TEXT)
+
+    plan = await copy.preview_copy(instructor, course=classroom.course, days=0)
+    new, failures = await copy.copy_course(instructor, plan=plan, content=Course("Next year", "N", ""))
+    assert not failures
+    await course.enrol(instructor, course=new, students=numbers(classroom))
+    assert len(await threads.list_course_threads(instructor, course=classroom.course)) == 3
+    assert await threads.list_course_threads(instructor, course=new) == ()
+    assert await threads.list_class_answers(instructor, course=new) == ()
+
+    path = tmp_path / "course.imscc"
+    await export_course(instructor, course=classroom.course, path=path)
+    with zipfile.ZipFile(path) as archive:
+        exported = b"".join(archive.read(name) for name in archive.namelist())
+    assert b"Later school days" in exported
+    assert TEXT.encode() not in exported
+    assert student.person.name.encode() not in exported
