@@ -3,7 +3,7 @@
 import csv
 import io
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -271,13 +271,22 @@ def _changed_by(name: str) -> InvalidInputError:
     )
 
 
-async def release_manual_grades(session: Session, *, course: int, item: int) -> tuple[int, list[str]]:
+async def release_manual_grades(
+    session: Session, *, course: int, item: int, students: Collection[int] | None = None
+) -> tuple[int, list[str]]:
     """Release the drafts of a manual column, or the overrides of a term's or the final total.
+
+    Args:
+        students: Release only theirs. By default, everyone's.
 
     Returns:
         The number released, and the names of the students who were skipped because they have no keys yet.
     """
-    members = {member.person: member for member in await session.query(list_members, course, former=True)}
+    members = {
+        member.person: member
+        for member in await session.query(list_members, course, former=True)
+        if students is None or member.person in students
+    }
     is_term = any(term.id == item for term in await load_terms(session))
     records = await load_records(session, manual_grade_type(item, is_term=is_term), course=course, slot=item)
     drafts = [

@@ -8,7 +8,7 @@ import asyncio
 from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QRadioButton, QWidget
+from PySide6.QtWidgets import QHBoxLayout, QRadioButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule
@@ -33,7 +33,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType
 from lms_desktop.school.deadlines import MINUTE, has_passed
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, clear_layout, label, named, vbox
+from lms_desktop.views.widgets.common import Banner, button, clear_layout, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.tables import Column, Table
 
@@ -231,6 +231,19 @@ async def confirm_new_maximum(
     rescale.setChecked(True)
     await dialog.ask()
     return choice
+
+
+def add_selection_links(
+    layout: QHBoxLayout, name: str, students: frozenset[int], select: Callable[[frozenset[int]], None]
+) -> None:
+    """Add Select all and Select none for a release, if there are several students to choose from."""
+    if len(students) > 1:
+        layout.addWidget(
+            button(_("Select &all"), f"{name}.all", kind="link", on_click=lambda: select(students))
+        )
+        layout.addWidget(
+            button(_("Select &none"), f"{name}.none", kind="link", on_click=lambda: select(frozenset()))
+        )
 
 
 def conflict_banner(students: Sequence[str]) -> Banner:

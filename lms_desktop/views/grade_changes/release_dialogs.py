@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
-from functools import partial
 
 from PySide6.QtWidgets import QWidget
 
@@ -17,10 +16,10 @@ from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card
-from lms_desktop.views.grade_changes.preview import ChangesTable, conflict_banner
+from lms_desktop.views.grade_changes.preview import ChangesTable, add_selection_links, conflict_banner
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
-from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, hbox, label, relabel, vbox
+from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, relabel, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import CellCheck, Column, Table
@@ -67,13 +66,7 @@ class ReleaseDialog(Dialog):
             _("You can update a released grade, but you cannot hide it again."), "muted", wrap=True
         )
         actions = hbox(notice, stretch=0)
-        if len(self._ready) > 1:
-            for text, name, students in (
-                (_("Select &all"), "all", self._ready),
-                (_("Select &none"), "none", frozenset()),
-            ):
-                select = partial(self._select, students)
-                actions.addWidget(button(text, f"release.{name}", kind="link", on_click=select))
+        add_selection_links(actions, "release", self._ready, self._select)
         conflicts = [f"{line.row.name} ({line.reason})" for line in preview.lines if line.has_conflict]
         self.add(conflict_banner(conflicts), self._summary, _stale_zero_banner(preview))
         self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))

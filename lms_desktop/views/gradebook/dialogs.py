@@ -18,7 +18,7 @@ from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.gradebook.book import Gradebook, GradeItem
+from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import (
     CellEdit,
     immediate_edits,
@@ -41,6 +41,7 @@ from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.views.grade_changes.preview import (
     ChangesTable,
+    add_selection_links,
     confirm_edits,
     confirm_new_maximum,
     conflict_banner,
@@ -49,10 +50,11 @@ from lms_desktop.views.gradebook.terms import TermField
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
-from lms_desktop.views.widgets.common import Banner, label, named, set_visible
+from lms_desktop.views.widgets.common import Banner, hbox, label, named, relabel, set_visible
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.import_preview import ImportPreview
+from lms_desktop.views.widgets.tables import CellCheck, Column, Table
 
 
 class ManualColumnDialog(Dialog):
@@ -154,30 +156,90 @@ async def confirm_delete_column(parent: QWidget, context: PageContext, course: i
     _add_changes(dialog, affected)
 
 
-async def confirm_release_column(
-    parent: QWidget, context: PageContext, course: int, item: GradeItem, conflicts: Sequence[str]
-) -> None:
-    """Ask before releasing a manual column or a column of overrides. `conflicts` names students to check."""
+class ColumnReleaseDialog(Dialog):
+    """Confirms the release of a manual column or of overrides, to all students with a draft or some of them.
 
-    async def release() -> None:
-        count, skipped = await release_manual_grades(context.session, course=course, item=item.id)
+    Args:
+        drafts: Each student who has a draft in the column, with that cell.
+        affected: What releasing all of them would change.
+    """
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        course: int,
+        item: GradeItem,
+        drafts: Sequence[tuple[GradebookLine, GradebookCell]],
+        affected: Sequence[changes.GradeChange],
+    ) -> None:
+        title = _("Release “{title}”?").format(title=item.title)
+        super().__init__(parent, "release_column", title, "", context.messages, risk="visible", width=720)
+        self._session = context.session
+        self._course = course
+        self._item = item
+        self._affected = affected
+        everyone = frozenset(line.student for line, _cell in drafts)
+        marks = {line.student: mark_text(cell.latest) for line, cell in drafts}
+        self._selected = everyone
+        check: CellCheck[GradebookLine] = CellCheck(
+            lambda line: line.student in self._selected,
+            lambda line: self._select(self._selected ^ {line.student}),
+        )
+        columns: list[Column[GradebookLine]] = [
+            Column(_("Student"), lambda line: line.name, strong=True, check=check),
+            Column(_("Grade"), lambda line: marks[line.student], 110, right=True),
+        ]
+        self.table = Table(
+            "release_column.lines", _("Grades to release"), columns, identity=lambda line: line.student
+        )
+        self.table.set_rows([line for line, _cell in drafts])
+        self.table.fit_to_rows(5)
+        self._effects = ChangesTable("release_column.changes", 4)
+        notice = _("Students will see their grade in this column, and their totals will be updated.")
+        actions = hbox(label(notice, "muted", wrap=True), stretch=0)
+        add_selection_links(actions, "release_column", everyone, self._select)
+        conflicts = [line.name for line, cell in drafts if cell.has_conflict]
+        self.add(conflict_banner(conflicts), self.table, actions, self._effects, None)
+        self._select(everyone)
+        self.on_submit = self._release
+
+    def _select(self, students: frozenset[int]) -> None:
+        self._selected = students
+        count = len(students)
+        text = ngettext("&Release {n} grade", "&Release {n} grades", count)
+        relabel(self.submit_button, text.format(n=count))
+        self.submit_button.setEnabled(count > 0 and not self.tasks.is_running("work"))
+        self._effects.show_changes([change for change in self._affected if change.student in students])
+        self.table.viewport().update()
+
+    async def _release(self) -> None:
+        count, skipped = await release_manual_grades(
+            self._session, course=self._course, item=self._item.id, students=self._selected
+        )
         text = ngettext("{n} grade released", "{n} grades released", count).format(n=count)
         if skipped:
             hint = _("Not signed in yet: {names}. Release again after their first sign-in.")
-            context.messages.warning(text, hint=hint.format(names=summarize_names(skipped)))
+            self.messages.warning(text, hint=hint.format(names=summarize_names(skipped)))
         else:
-            context.messages.success(text)
+            self.messages.success(text)
 
-    prompt = ConfirmPrompt(
-        _("Release “{title}”?").format(title=item.title),
-        _("Students will see their grade in this column, and their totals will be updated."),
-        _("&Release"),
-    )
+
+async def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
+    """Ask which drafts of a manual column or of overrides to release."""
+    book = await load_gradebook(context.session, course=course, former=True)
+    drafts = [
+        (line, cell)
+        for line in book.lines
+        for column, cell in zip(book.columns, line.cells, strict=False)
+        if column.id == item.id and cell.is_draft
+    ]
+    if not drafts:
+        context.messages.info(_("This column has no drafts to release."))
+        return
     ready = {row.person for row in await context.session.query(list_members, course) if row.encryption}
     affected = await changes.preview_changes(context.session, course, changes.release_drafts(item.id, ready))
-    dialog = confirm(parent, "release_column", prompt, context.messages, release)
-    dialog.add(conflict_banner(conflicts))
-    _add_changes(dialog, affected)
+    ColumnReleaseDialog(parent, context, course, item, drafts, affected).open()
 
 
 def add_progress_bar(dialog: Dialog) -> QProgressBar:

@@ -459,14 +459,7 @@ class GradebookPage(Page, PlaceKeeper):
             async with lock:  # include the grade that was typed last
                 pass
         if item.assignment is None:
-            book = await self._complete_book()
-            conflicts = [
-                line.name
-                for line in book.lines
-                for column, cell in zip(book.columns, line.cells, strict=False)
-                if column.id == item.id and cell.has_conflict
-            ]
-            await dialogs.confirm_release_column(self, self.context, self._course, item, conflicts)
+            await dialogs.confirm_release_column(self, self.context, self._course, item)
             return
         former = [line.student for line in self.table.rows.rows if line.former]
         preview = await preview_release(self.session, assignment=item.assignment.assignment, former=former)

@@ -14,6 +14,7 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.gradebook.book import GradebookLine
+from lms_desktop.client.gradebook.editing import parse_edit, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column
 from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
@@ -219,6 +220,28 @@ def test_scheme_form_autosaves_and_scales_weights_that_do_not_sum_to_100(omar) -
     omar.wait_until_closed("scheme")
     scheme = omar.run(load_gradebook(omar.window.session, course=omar.page.course_id)).scheme
     assert ([category.name for category in scheme.categories], scheme.rules) == (["In class"], ())
+
+
+def test_manual_column_is_released_only_to_the_selected_students(omar) -> None:
+    session = omar.window.session
+    course = omar.page.course_id
+    column = select(omar, "Participation")
+    book = omar.run(load_gradebook(session, course=course))
+    omar.run(
+        save_edits(session, course=course, edits=[parse_edit(book, line, column, "3") for line in book.lines])
+    )
+    omar.press("gradebook.release")
+    dialog = omar.dialog("release_column")
+    assert dialog.submit_button.text() == f"&Release {len(book.lines)} grades"
+    omar.press("release_column.none", settle=False)
+    assert not dialog.submit_button.isEnabled()
+    dialog.table.select(mia(omar).student)
+    QTest.keyClick(dialog.table, Qt.Key.Key_Space)
+    assert find_label_problems(dialog) == []
+    omar.press("release_column.ok")
+    omar.wait_for_text("1 grade released")
+    lines = omar.run(load_gradebook(session, course=course)).lines
+    assert [line.username for line in lines if line.cells[column].released.points == 300] == ["mia"]
 
 
 def test_final_override_reaches_the_signed_report(omar, tmp_path: Path, capsys) -> None:

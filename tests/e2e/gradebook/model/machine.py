@@ -441,7 +441,7 @@ class SchoolYear(RuleBasedStateMachine):
     async def release(self, student: str, title: str) -> None:
         await self._release(self._course_of(student), title)
 
-    @rule(student=STUDENTS, title=titles("essay", "report", "quiz"))
+    @rule(student=STUDENTS, title=titles("essay", "report", "quiz", "oral"))
     @blocking
     async def release_to_student(self, student: str, title: str) -> None:
         await self._release(self._course_of(student), title, only=student)
@@ -912,7 +912,9 @@ class SchoolYear(RuleBasedStateMachine):
             students = {line.row.student for line in preview.lines if line.will_release}
         async with self._previewed(course, changes.release_drafts(number, students)):
             if preview is None:
-                await editing.release_manual_grades(self.staff, course=course.id, item=number)
+                await editing.release_manual_grades(
+                    self.staff, course=course.id, item=number, students=students
+                )
             elif students:
                 await grades.release_grades(self.staff, preview=preview)
             item = course.model.items[title]

@@ -57,8 +57,10 @@ def test_release_to_one_student_leaves_the_other_drafts(state: SchoolYear) -> No
     for student in ("mia", "yusuf"):
         state.submit(student, "essay")
         state.grade(student, "essay", 90)
+        state.grade(student, "oral", 70)
         state.take_quiz(student, "aa")
     state.release_to_student("mia", "essay")
+    state.release_to_student("mia", "oral")
     state.release_to_student("yusuf", "quiz")
     state.check(everything=True)
 
