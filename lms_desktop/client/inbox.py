@@ -22,6 +22,7 @@ from lms_desktop.client.courses.extensions import list_override_conflicts
 from lms_desktop.client.courses.granted_time import excuse_granted_time
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.dashboard import StudentOverview, load_student_overview
+from lms_desktop.client.discussions.topics import describe_replies, group_replies
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
 from lms_desktop.client.machines import backup as backup_api
@@ -39,7 +40,6 @@ from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.overrides import Accommodations
 from lms_desktop.school.courses.year_end import list_copy_invitations
 from lms_desktop.school.discussions.listing import (
-    TopicReplyRow,
     list_topic_reviews,
     list_unread_topic_replies,
 )
@@ -447,22 +447,15 @@ async def _topic_reply_items(session: Session) -> list[InboxItem]:
     """Return an item per topic with unread replies to the student. It opens the oldest of them."""
     if not session.supports(TopicPost):
         return []
-    topics: dict[int, list[TopicReplyRow]] = {}
-    for row in await session.query(list_unread_topic_replies, session.person.number):
-        topics.setdefault(row.assignment, []).append(row)
+    rows = await session.query(list_unread_topic_replies, session.person.number)
     items = []
-    for assignment, replies in topics.items():
+    for assignment, replies in group_replies(rows).items():
         newest = replies[0]
-        n = len(replies)
-        if n == 1:
-            title = _("{name} replied to your post: “{title}”")
-        else:
-            title = ngettext("{n} reply to your posts: “{title}”", "{n} replies to your posts: “{title}”", n)
         items.append(
             InboxItem(
                 InboxKind.TOPIC_REPLY,
                 (InboxKind.TOPIC_REPLY, newest.post),
-                title.format(n=n, name=newest.name, title=newest.title),
+                describe_replies(replies),
                 newest.course_title,
                 newest.timestamp,
                 assignment,

@@ -79,7 +79,9 @@ COMMANDS: Final = frozenset(
         TopicRepliesSeen,
     )
 )
-_READABLE_KINDS: Final = (TutorExchange.KIND, TopicPost.KIND, TopicPostEdit.KIND)
+_READABLE_KINDS: Final = frozenset(
+    command.KIND for command in (TutorExchange, ThreadCreate, ThreadPost, TopicPost, TopicPostEdit)
+)
 MAX_ARGUMENT_BYTES: Final = 256 << 10
 MIN_UPLOAD_COST: Final = 64 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
@@ -365,7 +367,7 @@ class StudentRequests:
     # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
 
     async def _get_own_command(self, request: local.GetCommand) -> bytes | None:
-        """Every log entry but the student's own exchanges and posts looks like an erased one."""
+        """Every log entry but the student's own exchanges, messages and posts looks like an erased one."""
         require(self._download_bytes.take(0), Refusal.QUOTA)
         raw = await self._call(request)
         if raw is None:

@@ -77,6 +77,8 @@ class App:
         self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
         self.screens = ScreenCache(storage)
         self.prefetch_lock = asyncio.Lock()
+        self.new_replies: dict[int, float] = {}
+        """When each reply in a discussion was last shown as unread, in monotonic seconds."""
         self.selections = SelectionStore(
             storage, folder, self._owner, self.uploads, photos, lambda: self.emit("uploads")
         )
@@ -167,6 +169,12 @@ class App:
     async def load_autosave(self, name: str) -> str:
         """Return the text saved under `name`, or ""."""
         return (await self._storage.read(f"{await self._owner()}draft/{name}") or b"").decode()
+
+    async def list_autosaves(self, prefix: str) -> dict[str, str]:
+        """Return the texts whose names start with `prefix`, by name."""
+        folder = f"{await self._owner()}draft/"
+        names = [key.removeprefix(folder) for key in await self._storage.names(folder + prefix)]
+        return {name: text for name in names if (text := await self.load_autosave(name))}
 
     async def save_autosave(self, name: str, text: str) -> None:
         """Save text on the device, even offline. Empty text deletes it. Raises `FileWriteError`."""

@@ -7,6 +7,10 @@ rounds integers above 2**53. Besides HTML's attributes, an element may have thes
     action  A call that returns an `Effect`, made by a click, by submitting a form or by choosing files.
     input   A call that receives the field's `text` after each edit.
     file    Bytes and a media type, for `resources/web/viewer.js`.
+
+A screen opens at its element with `data-target`, if any. A `details` element with `data-collapses` closes
+after an action inside it. A form with `data-locks` is read-only during its action, which would clear whatever
+was typed meanwhile.
 """
 
 from collections.abc import Callable, Iterable, Iterator

@@ -171,8 +171,10 @@ function enterScreen(node) {
   document.title = [heading?.textContent, "LMS Desktop"].filter(Boolean).join(" – ");
   if (parts.get(node).isEntered) return;
   parts.get(node).isEntered = true;
-  heading?.focus({ preventScroll: true });
-  scrollTo(0, history.state?.scroll ?? 0);
+  const target = history.state?.scroll === undefined ? node.querySelector("[data-target]") : null;
+  (target ?? heading)?.focus({ preventScroll: true });
+  if (target) target.scrollIntoView({ block: "center" });
+  else scrollTo(0, history.state?.scroll ?? 0);
 }
 
 function refresh(event) {
@@ -201,6 +203,12 @@ function fillFields(fields) {
   for (const [id, value] of Object.entries(fields ?? {})) if (byId(id)) byId(id).value = value;
 }
 
+function collapse(details) {
+  if (!details) return;
+  details.open = false;
+  details.firstChild.focus({ preventScroll: true });
+}
+
 /** Run a node's action. Those of forms run in order, so that Submit waits for a photo that is being added. */
 async function act(node, values = {}) {
   const control = node.matches("form") ? node.querySelector(".primary") : (node.closest("label") ?? node);
@@ -208,11 +216,14 @@ async function act(node, values = {}) {
   const { name, args } = attrsOf(node).action;
   const signal = "cancellable" in node.dataset ? lifetime(node) : undefined;
   const run = () => call(name, { ...args, ...values }, { signal, onProgress: progressOf(control) });
+  const locked = "locks" in node.dataset ? node.querySelectorAll("textarea") : [];
+  for (const field of locked) field.readOnly = true;
   control.ariaDisabled = "true";
   toast("");
   try {
     const effect = (await (node.closest("form") ? (formActions = formActions.then(run, run)) : run())) ?? {};
     fillFields(effect.fields);
+    collapse(node.closest("details[data-collapses]"));
     otherTabs.postMessage({ fields: effect.fields, isAction: true });
     if (effect.download) saveFile(...effect.download);
     if (effect.go) location.hash = effect.go;
@@ -221,6 +232,7 @@ async function act(node, values = {}) {
   } catch (error) {
     if (!signal?.aborted) toast(describe(error), "danger");
   }
+  for (const field of locked) field.readOnly = false;
   control.ariaDisabled = null;
   control.style.removeProperty("--progress");
   delete control.dataset.progress;

@@ -20,7 +20,7 @@ from lms_desktop.client.courses.materials import add_section
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_published_plan
 from lms_desktop.client.discussions.moderation import set_hidden
-from lms_desktop.client.discussions.topics import write_post
+from lms_desktop.client.discussions.topics import report_post, write_post
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
@@ -67,7 +67,7 @@ from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import Classroom, read_single_file, submit_file
 from tests.gateway.support import open_home, refusal_of, write_work
-from tests.support.discussions import add_topic
+from tests.support.discussions import add_topic, topic_content
 from tests.support.exams import open_exam
 from tests.support.images import png
 from tests.support.polling import eventually
@@ -141,8 +141,8 @@ def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tm
     asyncio.run(scenario())
 
 
-async def plant_posts(room: Classroom) -> tuple[list[int], dict[str, bytes]]:
-    """Add a classmate's held post, hidden post and post in a topic for them alone. Return IDs and secrets."""
+async def plant_posts(room: Classroom, other_course: int) -> tuple[list[int], dict[str, bytes]]:
+    """Add a classmate's report, and their posts that are not for the student. Return IDs and secrets."""
     staff = room.instructor
     classmate = room.students[1]
     topics = {
@@ -163,8 +163,20 @@ async def plant_posts(room: Classroom) -> tuple[list[int], dict[str, bytes]]:
         assert key.student_wrapped_key
         secrets[f"{name} post"] = row.ciphertext
         secrets[f"classmate's key to the {name} post"] = key.student_wrapped_key
+    await write_post(
+        staff, assignment=topics["hidden"], text="Reported by a classmate, whose name is a secret"
+    )
+    await report_post(
+        classmate, (await classmate.query(list_topic_posts, ids[1], classmate.person.number))[-1]
+    )
+    foreign = await course.add_assignment(staff, course=other_course, content=topic_content(staff.zone))
+    await Rewrapper(staff).run()
+    await write_post(classmate, assignment=foreign.record_id, text=SECRET)
+    (row,) = await staff.query(list_topic_posts, foreign.record_id, staff.person.number)
+    secrets["another course's post"] = row.ciphertext
     return [
         *ids,
+        foreign.record_id,
         *(row.post for row in await staff.query(list_topic_posts, ids[0], staff.person.number)),
     ], secrets
 
@@ -220,7 +232,7 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     )
     manifests += [card.content.blob.manifest for _line, card in signed.cards]
     chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
-    topics, topic_secrets = await plant_posts(room)
+    topics, topic_secrets = await plant_posts(room, other)
     ids += topics
     await sending.message_students(staff, course=room.course, students=[classmate.person.number], text=SECRET)
     (thread,) = await threads.list_course_threads(staff)
@@ -465,6 +477,7 @@ def test_a_student_reads_only_their_own_exchanges_from_the_log(classroom: Classr
         student, classmate = classroom.students
         own = await ask(student)
         await ask(classmate)
+        await threads.ask_instructor(classmate, course=classroom.course, text=SECRET)
         await submit_file(student, classroom.assignment, write_work(tmp_path, "work"))
         async with open_home(classroom) as home:
             phone = await home.pair(student)

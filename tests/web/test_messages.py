@@ -10,7 +10,7 @@ from lms_desktop.web.screens import messages
 from tests.e2e.lab import Classroom
 from tests.support.polling import eventually
 from tests.web.test_app import Phone, with_phone
-from tests.web.test_screens import Tab, go_offline
+from tests.web.test_screens import Tab, go_offline, lose_confirmation
 
 
 def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classroom: Classroom) -> None:
@@ -85,10 +85,7 @@ def test_student_starts_a_thread_and_reads_the_class_answer(classroom: Classroom
     with_phone(classroom, scenario)
 
 
-@pytest.mark.parametrize("lost_after", ["Submit", "ListOutbox"])
-def test_retry_after_a_lost_confirmation_sends_the_message_once(
-    classroom: Classroom, lost_after: str
-) -> None:
+def test_retry_after_a_lost_confirmation_sends_the_message_once(classroom: Classroom) -> None:
     staff = classroom.instructor
 
     async def scenario(phone: Phone) -> None:
@@ -104,9 +101,7 @@ def test_retry_after_a_lost_confirmation_sends_the_message_once(
             await tab.wait_for("To do")
             await tab.open(f"thread/{question}")
             await tab.run(tab.find("input"), text="OK")
-            phone.cut_at = lost_after, phone.sent.count(lost_after) + 1
-            with pytest.raises(NodeUnreachableError):
-                await tab.press("Send", text="OK")
+            await lose_confirmation(app, tab.press("Send", text="OK"))
         assert await eventually(replies) == ["OK"]
         phone.is_online = True
         async with phone.tab() as app:
@@ -138,5 +133,25 @@ def test_a_rejected_message_can_be_sent_again(classroom: Classroom) -> None:
             (thread,) = await threads.list_threads_with(staff, student=student)
             posts = (await threads.load_thread(staff, question=thread.question)).posts
             assert [post.text for post in posts] == ["First", "Second"]
+
+    with_phone(classroom, scenario)
+
+
+def test_to_do_gives_back_every_rejected_message(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        student = phone.student
+        asked = await threads.ask_instructor(student, course=classroom.course, text="Why?")
+        await course.archive_course(classroom.instructor, course=classroom.course)
+        for text in ("First reply", "Second reply"):
+            with pytest.raises(CommandRejectedError):
+                await threads.post_reply(student, question=asked.record_id, text=text)
+        with pytest.raises(CommandRejectedError):
+            await threads.ask_instructor(student, course=classroom.course, text="New question")
+        async with phone.tab() as app:
+            tab = Tab(app)
+            await tab.wait_for("New question")
+            assert "Message to the instructorFirst reply" in tab.root.text
+            assert "Second reply" in tab.root.text
+        assert not any(b"First reply" in value for value in phone.storage.values())
 
     with_phone(classroom, scenario)

@@ -7,12 +7,15 @@ from typing import Any
 
 import pytest
 
+from lms_desktop.client.discussions.topics import write_post
+from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.link import Link
 from lms_desktop.client.messages import threads
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.web.screens import grades, shell
+from lms_desktop.web.screens import discussions, grades, shell
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.discussions import add_topic
 from tests.support.small_school.rubric import grade_sample
 from tests.web.test_app import Phone, with_phone
 
@@ -57,7 +60,12 @@ def test_screens_send_independent_queries_together(classroom: Classroom, tmp_pat
             await submit_file(phone.student, work, pdfs.sample(tmp_path))
             await grade_sample(classroom.instructor, classroom.course, work, phone.student.person.number)
         question = await threads.ask_instructor(phone.student, course=classroom.course, text="Why?")
+        topic = await add_topic(classroom)
+        await Rewrapper(classroom.instructor).run()
+        await write_post(phone.student, assignment=topic, text="Yes.")
         routes = {
+            "topic": f"assignment/{topic}",
+            "page of posts": f"posts/{topic}/0",
             "messages": "messages",
             "thread": f"thread/{question.record_id}",
             "to do": "",
@@ -74,7 +82,13 @@ def test_screens_send_independent_queries_together(classroom: Classroom, tmp_pat
                 for name, route in routes.items()
             }
             counts["totals"] = await count_round_trips(link, grades.totals(app))
+            counts["first posts"] = await count_round_trips(
+                link, discussions.first_page(app, assignment=str(topic))
+            )
         assert counts == {
+            "topic": 3,
+            "page of posts": 2,
+            "first posts": 2,
             "messages": 2,
             "thread": 2,
             "to do": 2,

@@ -8,7 +8,9 @@ import msgspec
 import pytest
 
 from lms_desktop.client.courses import announcements, course, extensions
+from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.settings import save_access_settings
 from lms_desktop.client.messages.sending import message_students
@@ -28,6 +30,7 @@ from lms_desktop.web.screen_cache import ScreenCache, ScreenCopy, take_copy
 from lms_desktop.web.screens import shell
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment, submit_file
+from tests.support.discussions import add_topic
 from tests.support.exams import open_exam
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
@@ -51,12 +54,15 @@ SECRETS = (
     "sent you a message",
     "Your report card is ready",
     "Rarely listens",
+    "Teenagers need sleep",  # a post
+    "Buses come early",  # a reply
+    "replied to your post",
 )
 """Texts that the page shows after `plant_secrets`, and must never store."""
 
 
 async def plant_secrets(classroom: Classroom, folder: Path) -> int:
-    """Give the first student a grade, overrides, news, a message and a card. Return the graded work."""
+    """Give the first student a grade, overrides, news, a message, a card and posts. Return graded work."""
     staff = classroom.instructor
     student = classroom.students[0]
     graded = await new_assignment(classroom)
@@ -86,6 +92,10 @@ async def plant_secrets(classroom: Classroom, folder: Path) -> int:
     term, *_later = await define_terms(classroom.admin)
     await issue_all(staff, classroom.course, term, {student: ReportText("", "Rarely listens")})
     await release_all(staff, group, term)
+    topic = await add_topic(classroom)
+    await Rewrapper(staff).run()
+    post = await write_post(student, assignment=topic, text="Teenagers need sleep")
+    await write_post(staff, assignment=topic, text="Buses come early", parent=post.record_id)
     return graded
 
 

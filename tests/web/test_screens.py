@@ -2,6 +2,7 @@
 
 import importlib
 import inspect
+from collections.abc import Coroutine
 from pathlib import Path
 from typing import Any
 
@@ -10,13 +11,15 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import announcements, course, drafts, extensions
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.returned_files import upload_returned_files
 from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.tutor.safety import get_safety_message
+from lms_desktop.protocol.local import Submit
+from lms_desktop.protocol.rpc import Request
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType
 from lms_desktop.school.courses.materials import Material
@@ -113,6 +116,23 @@ def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) 
             assert not [each for each in tab.root.walk() if each.attrs.get("id") == "form"]
 
     with_phone(classroom, scenario)
+
+
+async def lose_confirmation(app: App, action: Coroutine[Any, Any, object]) -> None:
+    """Run an action whose command reaches the school, but whose reply does not reach the device."""
+    link = (await app.session()).link
+    send = link.call
+
+    async def lose_reply(request: Request[Any], **options: Any) -> Any:
+        response = await send(request, **options)
+        if isinstance(request, Submit):
+            raise NodeUnreachableError("The connection was lost.")
+        return response
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(link, "call", lose_reply)
+        with pytest.raises(NodeUnreachableError):
+            await action
 
 
 def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_path: Path) -> None:

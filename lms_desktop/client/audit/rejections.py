@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
+from lms_desktop.client.audit.rejected_text import has_text
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import N_, _, ngettext
@@ -73,11 +74,20 @@ _HEADINGS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class RejectionNotice:
-    """One or more rejections that are alike. `row` is the newest. `text` says when, why and what to do."""
+    """One or more rejections that are alike. `text` says when, why and what to do.
 
-    row: RejectionRow
+    Attributes:
+        rows: Newest first. Clearing the notice clears them all.
+    """
+
+    rows: tuple[RejectionRow, ...]
     heading: str
     text: str
+
+    @property
+    def row(self) -> RejectionRow:
+        """The newest rejection."""
+        return self.rows[0]
 
     @property
     def is_for_submission(self) -> bool:
@@ -138,7 +148,7 @@ def _author_notice(group: list[RejectionRow], zone: str) -> RejectionNotice:
         heading = heading.format(title=title)
         if row.kind in COMMAND_SPECS:
             sentences.insert(0, _(COMMAND_SPECS[row.kind].rejected_template).format(who=row.author_name))
-    return RejectionNotice(row, heading, " ".join(sentences))
+    return RejectionNotice(tuple(group), heading, " ".join(sentences))
 
 
 def _describe_times(row: RejectionRow, zone: str) -> str:
@@ -163,7 +173,7 @@ def _advise_author(row: RejectionRow) -> str:
         )
     if row.kind == Submission.KIND:
         return _("The files were not kept. Submit again, or ask your instructor.")
-    if row.kind in (TopicPost.KIND, TopicPostEdit.KIND) and row.code != Outcome.WRITTEN_BEFORE_ERASURE:
+    if has_text(row):
         return _("You can copy its text until you clear this notice.")
     if row.kind == OwnRecordSave.KIND:  # A checkpoint's content may have arrived as an autosave.
         return _("Check that your latest changes are there, and make them again if they are not.")
@@ -178,7 +188,7 @@ async def load_staff_notices(session: Session) -> list[RejectionNotice]:
     for row in await session.query(rejections.list_rejected_work, session.person.number):
         heading = _("Work by {name} was rejected: “{title}”").format(name=row.author_name, title=row.title)
         text = " ".join((_describe_times(row, session.zone), describe_reason(row.code), _advise_staff(row)))
-        notices.append(RejectionNotice(row, heading, text))
+        notices.append(RejectionNotice((row,), heading, text))
     return notices
 
 

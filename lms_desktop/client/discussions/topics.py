@@ -5,16 +5,16 @@ The web page uses this module too, so independent queries are sent together.
 
 import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 
+from lms_desktop.client.audit.rejected_text import decrypt_own_text, load_logged_text
 from lms_desktop.client.courses.overrides import Overrides, get_own_permit, load_overrides
 from lms_desktop.client.discussions.keys import MissingTopicKeyError, TopicKeyring, prepare_version
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.formatting import format_datetime
 from lms_desktop.client.session import CommandRef, Session, WriteResult
-from lms_desktop.i18n import _, format_integer
-from lms_desktop.protocol.local import GetCommand, GetEnvelope, OutboxItem
+from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.courses.overrides import ExtensionPermit
@@ -23,20 +23,19 @@ from lms_desktop.school.discussions.listing import (
     PostFilter,
     RejectedPostRow,
     TopicPostRow,
-    get_rejected_post,
+    TopicReplyRow,
     list_post_versions,
     list_posts_by_author,
     list_rejected_posts,
     list_topic_posts,
 )
 from lms_desktop.school.discussions.moderation import TopicPostReport
-from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent, TopicPostEdit, TopicRepliesSeen
+from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit, TopicRepliesSeen
 from lms_desktop.school.discussions.topics import TopicRow, get_topic
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.item_encryption import decrypt_item, unwrap_item_key
-from lms_desktop.wire import InvalidDataError, decode
+from lms_desktop.wire import decode
 
 _VERSION_COMMANDS: dict[int, type[TopicPost | TopicPostEdit]] = {
     TopicPost.KIND: TopicPost,
@@ -118,6 +117,13 @@ class Discussion:
         """Whether the user cannot read some of these posts until an instructor signs in."""
         return any(post.awaits_key for post in self.posts)
 
+    @property
+    def unread_replies(self) -> tuple[int, ...]:
+        """The replies on this page that a student is notified of, and can read now."""
+        if not self.topic.is_student or self.topic.is_archived:
+            return ()
+        return tuple(post.row.post for post in self.posts if post.row.is_unread and not post.awaits_key)
+
     def editable_text(self, post: DecryptedPost) -> str:
         """Return the text from which an edit starts: that of the user's latest edit, even one that waits."""
         waiting = [each.text for each in self.unsent if each.edits == post.row.post and each.text]
@@ -170,6 +176,24 @@ def describe_status(topic: TopicRow, row: TopicPostRow) -> str:
     if row.is_held:
         return _("Not revealed yet")
     return "" if row.topic_key else _("The class sees it once an instructor signs in")
+
+
+def group_replies(rows: Sequence[TopicReplyRow]) -> dict[int, list[TopicReplyRow]]:
+    """Return the rows of `list_unread_topic_replies` by topic, in the same order."""
+    topics: dict[int, list[TopicReplyRow]] = {}
+    for row in rows:
+        topics.setdefault(row.assignment, []).append(row)
+    return topics
+
+
+def describe_replies(replies: Sequence[TopicReplyRow]) -> str:
+    """Announce the unread replies of one topic."""
+    n = len(replies)
+    if n == 1:
+        title = _("{name} replied to your post: “{title}”")
+    else:
+        title = ngettext("{n} reply to your posts: “{title}”", "{n} replies to your posts: “{title}”", n)
+    return title.format(n=n, name=replies[0].name, title=replies[0].title)
 
 
 def require_found(rows: Sequence[TopicRow]) -> TopicRow:
@@ -313,62 +337,47 @@ async def _load_waiting(session: Session, topic: TopicRow, item: OutboxItem) -> 
     raw = await session.link.call(GetEnvelope(*item.key))
     if raw is None:
         return None
-    command, text = _read_own_command(session, topic.course, raw)
+    envelope = Envelope.parse(raw)
+    command = decode(_VERSION_COMMANDS[envelope.kind], envelope.body)
     if command.assignment != topic.assignment:
         return None
+    text = await decrypt_own_text(session, topic.course, envelope)
     edits = command.post if isinstance(command, TopicPostEdit) else None
     return UnsentPost(derive_record_id(*item.key), text, item.queued_ms, edits)
 
 
 async def _load_rejected(session: Session, row: RejectedPostRow) -> UnsentPost:
-    raw = None
-    with suppress(NodeRequestError):  # A guest has to download an entry from before its snapshot.
-        raw = await session.link.call(GetCommand(row.position))
-    text = "" if raw is None else _read_own_command(session, row.course, raw)[1]
+    text = await load_logged_text(session, row.course, row.position)
     return UnsentPost(row.rejection, text, row.timestamp, rejection=outcome_message(row.code))
 
 
-async def load_rejected_text(session: Session, rejection: int) -> str:
-    """Return the text of one of the user's rejected commands, or "" unless it is a post that they can read.
-
-    Unlike `load_discussion`, this also works if the topic has been unpublished.
-    """
-    rows = await session.query(get_rejected_post, session.person.number, rejection)
-    return (await _load_rejected(session, rows[0])).text if rows else ""
-
-
-def _read_own_command(session: Session, course: int, raw: bytes) -> tuple[TopicPost | TopicPostEdit, str]:
-    """Return the user's signed post or edit with its text, which is empty if their keys cannot decrypt it."""
-    envelope = Envelope.parse(raw)
-    command = decode(_VERSION_COMMANDS[envelope.kind], envelope.body)
-    content = command.content
-    wrapped_key = content.student.ciphertext if content.student else b""
-    command_id = CommandRef(envelope.author, envelope.client_session, envelope.seq)
-    context = command_id.context(TopicPostContent.TYPE, course, command.assignment)
-    try:
-        key = unwrap_item_key(wrapped_key, session.keys.encryption, content.commitment, context)
-        return command, decode(TopicPostContent, decrypt_item(key, content.ciphertext, context)).text
-    except InvalidDataError:
-        return command, ""
-
-
 async def write_post(
-    session: Session, *, assignment: int, text: str, parent: int | None = None
+    session: Session,
+    *,
+    assignment: int,
+    text: str,
+    parent: int | None = None,
+    command_id: CommandRef | None = None,
 ) -> WriteResult:
     """Post in a topic, or reply to the post `parent`. Without a quorum it waits in the outbox.
+
+    Args:
+        command_id: As for `Session.send`.
 
     Raises:
         InvalidInputError: The text is empty or too long, or the topic is not available.
         CommandRejectedError: The topic is locked or not open, or the user is muted or at their limit.
     """
     build = await prepare_post(session, TopicPost, assignment, parent, text)
-    return await session.send(build, label=_("Post in a discussion"))
+    return await session.send(build, label=_("Post in a discussion"), command_id=command_id)
 
 
-async def edit_post(session: Session, *, assignment: int, post: int, text: str) -> WriteResult:
+async def edit_post(
+    session: Session, *, assignment: int, post: int, text: str, command_id: CommandRef | None = None
+) -> WriteResult:
     """Add a version to one of the user's posts. It is held like a new post. Fails as `write_post` does."""
     build = await prepare_post(session, TopicPostEdit, assignment, post, text)
-    return await session.send(build, label=_("Edit a post in a discussion"))
+    return await session.send(build, label=_("Edit a post in a discussion"), command_id=command_id)
 
 
 async def prepare_post(
@@ -425,16 +434,19 @@ def _validate_text(text: str) -> None:
 
 async def report_post(session: Session, row: TopicPostRow) -> WriteResult:
     """Ask the staff to review a classmate's post. Only its moderators are shown who reported it."""
-    return await session.send(TopicPostReport(row.assignment, row.version), label=_("Report a post"))
+    return await report_version(session, assignment=row.assignment, version=row.version)
 
 
-async def mark_replies_read(session: Session, discussion: Discussion) -> None:
-    """Clear a student's notifications for the replies on this page. Does not wait for the commit."""
-    topic = discussion.topic
-    replies = tuple(post.row.post for post in discussion.posts if post.row.is_unread and not post.awaits_key)
-    if not replies or not topic.is_student or topic.is_archived:
+async def report_version(session: Session, *, assignment: int, version: int) -> WriteResult:
+    """Like `report_post`, for a caller that has only the IDs."""
+    return await session.send(TopicPostReport(assignment, version), label=_("Report a post"))
+
+
+async def mark_replies_read(session: Session, *, assignment: int, replies: tuple[int, ...]) -> None:
+    """Clear a student's notifications for `Discussion.unread_replies`. Does not wait for the commit."""
+    if not replies:
         return
     outbox = await session.outbox()
     if not any(item.kind == TopicRepliesSeen.KIND and not item.state.is_settled for item in outbox):
-        command = TopicRepliesSeen(topic.assignment, replies)
+        command = TopicRepliesSeen(assignment, replies)
         await session.send(command, label=_("Reply marked as read"), wait_s=0)

@@ -16,6 +16,7 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.courses.drafts import find_assignment
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.encrypted_items import EncryptedItem
+from lms_desktop.school.messages.threads import ThreadPost
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
 from lms_desktop.school.people.erasures import erasure_mark, schedule_erasure
 from lms_desktop.school.people.people import Role, get_person
@@ -120,9 +121,7 @@ def record_rejection(
     authors = get_person(db, ctx.author)
     if command is None or not authors:
         return result
-    student = (
-        ctx.author if authors[0].role is Role.STUDENT else _named_id(command, "student", "collected_from")
-    )
+    student = ctx.author if authors[0].role is Role.STUDENT else _find_student(db, command)
     code = result.code
     if is_erasable(kind) and (
         code == Outcome.WRITTEN_BEFORE_ERASURE or _predates_erasure(db, command, student)
@@ -174,6 +173,14 @@ def _recordable_command(db: Database, kind: int, body: bytes, code: int) -> Comm
         return decode_command(db, spec.command, body)
     except RuleViolationError:
         return None
+
+
+def _find_student(db: Database, command: Command) -> int:
+    """Return the student whom a staff member's command is about, or 0."""
+    if isinstance(command, ThreadPost):
+        sql = "SELECT coalesce(max(student), 0) FROM school_threads WHERE question = ?"
+        return select_int(db, sql, (command.question,))
+    return _named_id(command, "student", "collected_from")
 
 
 def _named_id(command: Command, *fields: str) -> int:
@@ -298,12 +305,14 @@ class RejectionRow(Row):
 
     Attributes:
         rejection: The command's record ID.
+        position: Its log index.
         code: An `Outcome`.
         timestamp: When it was rejected, in cluster time.
         queued_at: When a submission was made, by the clock of its device.
         assignment: The current ID of its assignment, or 0 if it has none that is published.
         title: The title of its assignment, even an unpublished one, or "".
         author_name: Its author's name.
+        recipient_name: The name of the student whom it is about, or "" if that is nobody or its author.
         is_kept: It is a submission whose files are stored.
         is_seen: Its author has cleared the notice.
         is_dismissed: Staff have declined the submission.
@@ -311,6 +320,7 @@ class RejectionRow(Row):
     """
 
     rejection: int
+    position: int
     kind: int
     code: int
     timestamp: int
@@ -321,6 +331,7 @@ class RejectionRow(Row):
     title: str
     author: int
     author_name: str
+    recipient_name: str
     is_kept: bool
     is_seen: bool
     is_dismissed: bool
@@ -345,7 +356,9 @@ _IS_RESOLVED = f"""({_IS_STUDENT_WORK} AND EXISTS (
 _REJECTIONS = f"""
 SELECT j.*, coalesce(a.assignment, 0) AS assignment, coalesce(r.title, d.subject, '') AS title,
     coalesce(c.title, '') AS course_title, p.name AS author_name, {_IS_RESOLVED} AS is_resolved,
-    {_IS_KEPT} AS is_kept
+    {_IS_KEPT} AS is_kept,
+    coalesce((SELECT name FROM school_people WHERE person = j.student AND person <> j.author), '')
+        AS recipient_name
 FROM school_rejections j
 JOIN school_people p ON p.person = j.author
 LEFT JOIN school_unpublished_assignments n ON n.assignment = j.assignment

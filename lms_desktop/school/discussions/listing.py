@@ -282,26 +282,17 @@ class RejectedPostRow(Row):
     timestamp: int
 
 
-_REJECTED_POSTS = f"""
-SELECT * FROM school_rejections
-WHERE author = ? AND kind IN ({TopicPost.KIND}, {TopicPostEdit.KIND})
-    AND is_reported AND code <> {Outcome.WRITTEN_BEFORE_ERASURE:d}
-    AND position NOT IN (SELECT position FROM school_erased)"""
-
-
 @query(remote=Remote("author"))
 def list_rejected_posts(db: Database, assignment: int, author: int) -> list[RejectedPostRow]:
     """Return a person's newest `MAX_REJECTED_POSTS` in a topic whose notices they have not cleared."""
-    sql = f"{_REJECTED_POSTS} AND assignment = ? AND NOT is_seen ORDER BY position DESC LIMIT ?"
+    sql = f"""
+        SELECT * FROM school_rejections
+        WHERE author = ? AND kind IN ({TopicPost.KIND}, {TopicPostEdit.KIND})
+            AND is_reported AND code <> {Outcome.WRITTEN_BEFORE_ERASURE:d}
+            AND position NOT IN (SELECT position FROM school_erased)
+            AND assignment = ? AND NOT is_seen
+        ORDER BY position DESC LIMIT ?"""
     return fetch_rows(RejectedPostRow, db.execute(sql, (author, assignment, MAX_REJECTED_POSTS)))
-
-
-@query(remote=Remote("author", scoped=False))
-def get_rejected_post(db: Database, author: int, rejection: int) -> list[RejectedPostRow]:
-    """Return one of a person's rejected posts or edits by the ID of its command, or no rows."""
-    return fetch_rows(
-        RejectedPostRow, db.execute(f"{_REJECTED_POSTS} AND rejection = ?", (author, rejection))
-    )
 
 
 class TopicReviewRow(Row):

@@ -12,17 +12,16 @@ from functools import partial
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QTabWidget, QWidget
 
+from lms_desktop.client.audit.rejected_text import has_text, load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, dismiss_submission
-from lms_desktop.client.discussions.topics import load_rejected_text
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
-from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.views.discussions.post_text import PostText
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import Card, EmptyState, named, reserve_space, set_visible, vbox
+from lms_desktop.views.widgets.common import Card, EmptyState, label, named, reserve_space, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.notifications import Notification, Notifier
 from lms_desktop.views.widgets.preferences import Preferences
@@ -129,14 +128,15 @@ def show_notice(parent: QWidget, session: Session, notice: RejectionNotice, mess
     dialog = confirm(parent, "rejection", prompt, messages, action)
     dialog.cancel_button.setText(_("Close"))
     dialog.cancel_button.setAccessibleName(_("Close"))
-    if notice.row.kind in (TopicPost.KIND, TopicPostEdit.KIND):
-        dialog.tasks.start(_add_rejected_text(dialog, session, notice.row.rejection))
+    if has_text(notice.row):
+        dialog.tasks.start(_add_rejected_texts(dialog, session, notice))
     return dialog
 
 
-async def _add_rejected_text(dialog: Dialog, session: Session, rejection: int) -> None:
-    if text := await load_rejected_text(session, rejection):
-        dialog.add(Card(PostText("rejection.text", _("Your post"), text), padding=10, role="inset"))
+async def _add_rejected_texts(dialog: Dialog, session: Session, notice: RejectionNotice) -> None:
+    for each in await load_rejected_texts(session, notice.rows):
+        text = PostText("rejection.text", each.heading, each.text)
+        dialog.add(Card(label(each.heading, "strong", wrap=True), text, padding=10, role="inset"))
 
 
 class InboxDialog(Dialog):

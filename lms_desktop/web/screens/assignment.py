@@ -66,7 +66,8 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
         _load_rubric(session, assignment),
         list_rejected_submissions(session),
     )
-    status = details.deadline.status
+    if details.row.content.is_topic:
+        return _topic_screen(details, rubric, session.zone, is_grade_first=is_grade_first)
     grade = details.grade
     is_quiz = details.row.quiz is not None
     scores = _scores(details, rubric)
@@ -88,12 +89,42 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
         if grade or notices:
             label = _("View grade") if grade else format_notice_count(len(notices))
             jump = jump_button(label, "news", "corner")
+    return _screen(details, jump, h("div.columns", columns))
+
+
+def _topic_screen(
+    details: api.AssignmentDetails, rubric: Rubric | None, zone: str, *, is_grade_first: bool
+) -> Element:
+    """The posts are a part, so they are never in a copy, and load while one is shown."""
+    assignment = details.row.assignment
+    grade = details.grade
+    scores = _scores(details, rubric)
+    shows_grade = grade is not None and is_grade_first
+    notices = (labels.exemption_notice(details), labels.extension_notice(details))
+    saved_text = part("discussions.saved_text", "uploads", assignment=assignment)
+    return _screen(
+        details,
+        bool(grade)
+        and not shows_grade
+        and link_button(_("View grade"), link("grade", assignment), kind="corner"),
+        (grade_card(grade, zone), scores) if grade and shows_grade else None,
+        storable(_instructions(details)),
+        None if grade else storable(scores),
+        (banner(*notice) for notice in notices),
+        storable(part("discussions.first_page", "changed", assignment=assignment)),
+        # Only a copy lists the text that is not posted. Otherwise the posts do.
+        storable_with_dates(lambda: h("div.part"), lambda: saved_text),
+    )
+
+
+def _screen(details: api.AssignmentDetails, shortcut: Content, *content: Content) -> Element:
+    status = details.deadline.status
     summary = storable_with_dates(lambda: _summary(details), lambda: _summary(details, is_copy=True))
-    seen = part("assignment.mark_seen", assignment=assignment)
+    seen = part("assignment.mark_seen", assignment=details.row.assignment)
     return screen(
         details.row.content.title,
-        h("div.overview", summary, jump),
-        h("div.columns", columns),
+        h("div.overview", summary, shortcut),
+        content,
         h("div", seen, hidden=True, id=f"seen{status.released}"),
         subtitle=status.course_title,
         back=link("course", details.row.course),

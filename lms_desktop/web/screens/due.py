@@ -2,6 +2,7 @@
 
 import asyncio
 
+from lms_desktop.client.audit.rejected_text import has_text, load_rejected_texts
 from lms_desktop.client.audit.rejections import RejectionNotice, clear_notice, load_author_notices
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
@@ -19,6 +20,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.courses.plan_items import ItemKind, list_plan_items
 from lms_desktop.school.deadlines import NO_DUE_DATE, DeadlineSource, has_passed, to_local
+from lms_desktop.school.discussions.listing import list_unread_topic_replies
 from lms_desktop.school.messages.threads import list_unread_replies
 from lms_desktop.school.submissions.submission_status import (
     SubmissionStatusRow,
@@ -50,6 +52,7 @@ from lms_desktop.web.elements import (
     storable_with_dates,
 )
 from lms_desktop.web.screens.announcements import announcement_rows
+from lms_desktop.web.screens.discussions import unread_rows
 from lms_desktop.web.screens.messages import unread_row
 
 MAX_NEW_GRADES = 3
@@ -69,10 +72,11 @@ async def show(app: App) -> Element:
         list_recent_announcements(session),
         session.query(list_unread_replies, student),
     )
-    cards, outstanding, with_grades, quizzes = await asyncio.gather(
+    cards, outstanding, with_grades, topic_replies, quizzes = await asyncio.gather(
         list_new_cards(session, now),
         session.query(list_outstanding_assignments, student, now, accommodations),
         session.query(list_graded_assignments, student, accommodations),
+        session.query(list_unread_topic_replies, student),
         _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
     )
     colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
@@ -110,7 +114,13 @@ async def show(app: App) -> Element:
     ]
     unread = announcement_rows(session, (item for item in recent if item.new))
     ready = [row(_("Your report card is ready"), "", link("report-card", new.slot), "file") for new in cards]
-    news = [*ready, *map(unread_row, replies[:MAX_NEW_MESSAGES]), *graded[:MAX_NEW_GRADES], *unread]
+    news = [
+        *ready,
+        *map(unread_row, replies[:MAX_NEW_MESSAGES]),
+        *unread_rows(topic_replies)[:MAX_NEW_MESSAGES],
+        *graded[:MAX_NEW_GRADES],
+        *unread,
+    ]
     count = ngettext("{n} new item", "{n} new items", len(news)).format(n=len(news))
     earlier = rows(_("Announcements"), announcement_rows(session, (item for item in recent if not item.new)))
     more = link_button(_("All announcements"), link("announcements"), "comment")
@@ -144,7 +154,16 @@ async def unsent_button(app: App) -> Element | None:
 def _rejection(notice: RejectionNotice) -> Element:
     action = call("due.clear_rejection", rejection=str(notice.row.rejection))
     actions = h("div.actions", button(_("Clear notice"), action))
-    return card(notice.heading, banner(notice.text, "danger"), actions)
+    texts = has_text(notice.row) and part("due.rejected_texts", rejection=notice.row.rejection)
+    return card(notice.heading, banner(notice.text, "danger"), texts, actions)
+
+
+async def rejected_texts(app: App, *, rejection: str) -> Element:
+    """Give back the text of each message or post that a notice is about."""
+    session = await app.session()
+    notices = [each for each in await load_author_notices(session) if each.row.rejection == int(rejection)]
+    texts = await load_rejected_texts(session, notices[0].rows if notices else ())
+    return h("div.stack", ((h("h3", each.heading), h("p.verbatim", each.text, dir="auto")) for each in texts))
 
 
 async def clear_rejection(app: App, *, rejection: str) -> Effect:

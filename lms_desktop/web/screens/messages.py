@@ -122,6 +122,7 @@ async def show_thread(app: App, question: int) -> Element:
             _readers_note(),
             h("button.button.primary", icon("send"), _("Send")),
             action=call("messages.send_reply", question=question),
+            data_locks=True,
         )
     return screen(
         _("Message from {name}").format(name=summary.sender_name)
@@ -224,6 +225,7 @@ async def show_form(app: App, course: int, assignment: int) -> Element:
         ),
         h("button.button.primary", icon("send"), _("Send")),
         action=call("messages.send_new", course=course, assignment=assignment),
+        data_locks=True,
     )
     return screen(_("Message to the instructor"), form, subtitle=title, back=link("messages"))
 

@@ -31,6 +31,7 @@ from lms_desktop.web.screens import (
     announcements,
     assignment,
     courses,
+    discussions,
     due,
     files,
     grades,
@@ -45,9 +46,14 @@ MAX_PREFETCHED: Final = 20
 TO_DO_MAX_AGE_S: Final = 60
 ASSIGNMENT_MAX_AGE_S: Final = 3_600
 
+_TOPIC_ROUTES: Final = ("posts", "own-posts", "post")
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
-    (N_("Courses"), "book", ("courses", "course", "item", "material", "assignment", "version", "file")),
+    (
+        N_("Courses"),
+        "book",
+        ("courses", "course", "item", "material", "assignment", "version", "file", *_TOPIC_ROUTES),
+    ),
     (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card")),
     (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message")),
     (N_("Tutor"), "tutor", ("tutor", "conversations")),
@@ -160,10 +166,12 @@ async def _local_work(app: App, route: str) -> Element | None:
         await app.uploads.list()
     except ClientError:  # No student has used this browser, or its storage has failed. The status says which.
         return None
-    name, _slash, key = route.partition("/")
-    if name in ("assignment", "grade") and key.isdecimal():
+    name, _slash, keys = route.partition("/")
+    key = keys.partition("/")[0]
+    if name in ("assignment", "grade", *_TOPIC_ROUTES) and key.isdecimal():
         work = part("submission.leftovers", "uploads", assignment=key)
-        return h("div.stack", work, part("assignment.kept_receipts", assignment=key))
+        text = part("discussions.saved_text", "uploads", assignment=key)
+        return h("div.stack", work, text, part("assignment.kept_receipts", assignment=key))
     return part("shell.unsent", "uploads")
 
 
@@ -236,6 +244,9 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "assignment": assignment.show,
     "grade": assignment.show_grade,
     "version": assignment.show_version,
+    "posts": discussions.show_page,
+    "own-posts": discussions.show_own,
+    "post": discussions.show_post,
     "courses": courses.show_all,
     "course": courses.show,
     "item": courses.show_item,

@@ -7,11 +7,13 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.audit.rejected_text import load_rejected_texts
+from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.courses import copy, course, extensions, staff
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.encryption import QuestionContent
-from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.import_export.exporter import export_course
@@ -187,7 +189,7 @@ async def test_a_course_copy_and_an_export_have_no_messages_or_posts(
     plan = await copy.preview_copy(instructor, course=classroom.course, days=0)
     new, failures = await copy.copy_course(instructor, plan=plan, content=Course("Next year", "N", ""))
     assert not failures
-    await course.enrol(instructor, course=new, students=numbers(classroom))
+    await course.enrol(instructor, course=new, students=tuple(numbers(classroom)))
     assert len(await threads.list_course_threads(instructor, course=classroom.course)) == 3
     assert await threads.list_course_threads(instructor, course=new) == ()
     assert await threads.list_class_answers(instructor, course=new) == ()
@@ -199,3 +201,30 @@ async def test_a_course_copy_and_an_export_have_no_messages_or_posts(
     assert b"Later school days" in exported
     assert TEXT.encode() not in exported
     assert student.person.name.encode() not in exported
+
+
+@async_test
+async def test_staff_get_back_rejected_messages_until_the_student_is_erased(classroom: Classroom) -> None:
+    instructor = classroom.instructor
+    first, second = classroom.students
+
+    async def returned() -> set[tuple[str, str]]:
+        rows = [row for notice in await load_author_notices(instructor) for row in notice.rows]
+        return {(each.heading, each.text) for each in await load_rejected_texts(instructor, rows)}
+
+    asked = await threads.ask_instructor(first, course=classroom.course, text="Why?")
+    await course.archive_course(instructor, course=classroom.course)
+    assert len((await send(classroom)).rejected) == 2
+    with pytest.raises(CommandRejectedError):
+        await threads.post_reply(instructor, question=asked.record_id, text="Because.")
+    both = ", ".join(sorted([first.person.name, second.person.name]))
+    assert await returned() == {(f"Message to {both}", TEXT), (f"Message to {first.person.name}", "Because.")}
+
+    content = await erasure.find_personal_content(classroom.admin, person=first.person.number)
+    await erasure.erase(classroom.admin, entries=content.own, reason="Requested", person=first.person.number)
+
+    async def is_erased() -> bool:
+        return "Because." not in dict(await returned()).values()
+
+    await eventually(is_erased)
+    assert (f"Message to {second.person.name}", TEXT) in await returned()

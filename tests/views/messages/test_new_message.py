@@ -1,7 +1,12 @@
 """Starting a thread in the UI, as staff or as a student."""
 
+from lms_desktop.client.audit.rejections import load_author_notices
+from lms_desktop.client.courses.course import unenrol
+from lms_desktop.client.messages import sending
 from lms_desktop.client.messages import threads as api
+from lms_desktop.views.shell.inbox import show_notice
 from lms_desktop.views.widgets.people_picker import PERSON_ROLE
+from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.messages.test_messages import badge, current_thread_id, load_course, navigate
 
@@ -59,3 +64,16 @@ def test_student_writes_to_course_staff_without_the_tutor(open_app) -> None:
     mia.wait_until_closed("ask_instructor")
     newest = mia.run(api.list_own_threads(mia.window.session))[0]
     assert (newest.course, newest.text) == (course, "I will miss Friday.")
+
+
+def test_notice_of_a_rejected_message_shows_its_text_and_recipient(open_app) -> None:
+    omar = open_app("C").sign_in("omar")
+    session = omar.window.session
+    number = load_course(omar).row.course
+    student = omar.run(sending.list_addressees(session, course=number))[0]
+    omar.run(unenrol(session, course=number, student=student.person))
+    omar.run(sending.message_students(session, course=number, students=[student.person], text="See me."))
+    (notice,) = omar.run(eventually(lambda: load_author_notices(session)))
+    show_notice(omar.window, session, notice, omar.page.messages)
+    assert omar.find("rejection.text").toPlainText() == "See me."
+    omar.wait_for_text(f"Message to {student.name}")
