@@ -442,8 +442,13 @@ async def report_version(session: Session, *, assignment: int, version: int) -> 
     return await session.send(TopicPostReport(assignment, version), label=_("Report a post"))
 
 
-async def mark_replies_read(session: Session, *, assignment: int, replies: tuple[int, ...]) -> None:
-    """Clear a student's notifications for `Discussion.unread_replies`. Does not wait for the commit."""
+async def mark_replies_read(session: Session, discussion: Discussion) -> None:
+    """Clear a student's notifications for the replies on this page. Does not wait for the commit."""
+    await mark_read(session, assignment=discussion.topic.assignment, replies=discussion.unread_replies)
+
+
+async def mark_read(session: Session, *, assignment: int, replies: tuple[int, ...]) -> None:
+    """Like `mark_replies_read`, for a caller that has only the IDs of `Discussion.unread_replies`."""
     if not replies:
         return
     outbox = await session.outbox()

@@ -218,9 +218,7 @@ class DiscussionPanel(QWidget):
             self._page = discussion.page
         if target in self.posts.cards:
             self._scroll_to(self.posts.cards[target])
-        await api.mark_replies_read(
-            self._session, assignment=self._assignment, replies=discussion.unread_replies
-        )
+        await api.mark_replies_read(self._session, discussion)
 
     def show_post(self, post: int) -> None:
         """Reload, and go to a post."""

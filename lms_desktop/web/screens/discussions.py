@@ -150,9 +150,7 @@ def _note_new_replies(app: App, discussion: Discussion) -> set[int]:
 
 
 async def mark_read(app: App, *, assignment: str, replies: Sequence[str]) -> None:
-    await api.mark_replies_read(
-        await app.session(), assignment=int(assignment), replies=tuple(map(int, replies))
-    )
+    await api.mark_read(await app.session(), assignment=int(assignment), replies=tuple(map(int, replies)))
 
 
 def _filters(assignment: int, only: PostFilter) -> Element:

@@ -345,9 +345,7 @@ class Story:
         await moderation.reveal_posts(staff, assignment=topic)
         reply = (await topics.write_post(self.yusuf, assignment=topic, text="No!", parent=post)).record_id
         discussion = await topics.load_discussion(self.mia, assignment=topic)
-        await topics.mark_replies_read(
-            self.mia, assignment=discussion.topic.assignment, replies=discussion.unread_replies
-        )
+        await topics.mark_replies_read(self.mia, discussion)
         await topics.report_post(self.mia, discussion.posts[1].row)
         await moderation.dismiss_reports(staff, assignment=topic, post=reply)
         await moderation.set_hidden(staff, assignment=topic, posts=[reply], hidden=True)
