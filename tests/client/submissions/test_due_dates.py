@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.submission_list import SubmissionList, describe_due_date_change
-from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, SubmissionType
 from lms_desktop.school.deadlines import DAY, HOUR, Timing, from_local, to_local
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
@@ -51,6 +51,7 @@ def status_row(
         timing=timing,
         extended=extended,
         exempt=exempt,
+        submission_type=SubmissionType.FILES,
     )
 
 
