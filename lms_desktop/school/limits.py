@@ -99,6 +99,8 @@ MAX_STUDENT_TOPIC_VERSIONS = 100
 """Posts, replies and edits per student and topic."""
 MAX_STAFF_TOPIC_VERSIONS = 2_000
 MAX_TOPIC_KEYS = 1_000
+MAX_TOPIC_REPORTS = 20
+"""Posts that one student has reported in a topic, not counting those that staff have hidden."""
 MAX_CITATIONS = 8
 MAX_QUOTE_LENGTH = 800
 MAX_EXCHANGES_PER_QUERY = 100

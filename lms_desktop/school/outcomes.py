@@ -151,6 +151,8 @@ class Outcome(IntEnum):
     MUTED = 214
     TOO_MANY_TOPIC_POSTS = 215
     POST_HIDDEN = 216
+    NOTHING_TO_REVEAL = 217
+    TOO_MANY_REPORTS = 218
 
     # Devices.
     DEVICE_NOT_ALLOWED = 480
@@ -307,6 +309,10 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.MUTED: N_("Your instructor has muted you in this discussion. You can still read it."),
     Outcome.TOO_MANY_TOPIC_POSTS: N_("You have reached the limit for posts and edits in this discussion."),
     Outcome.POST_HIDDEN: N_("Staff have hidden this post, so it cannot be edited."),
+    Outcome.NOTHING_TO_REVEAL: N_("This discussion is no longer hidden until revealed. Check its settings."),
+    Outcome.TOO_MANY_REPORTS: N_(
+        "You have reported many posts here. Send your instructor a message instead."
+    ),
     Outcome.ON_STAFF: N_("This person is still teaching a course. Remove them from its staff first."),
     Outcome.STILL_ENROLLED: N_("This person is still enrolled in a course. Unenrol them first."),
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),

@@ -25,6 +25,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentEdit,
     AssignmentPublish,
     AssignmentSeen,
+    TopicMode,
 )
 from lms_desktop.school.courses.courses import (
     Course,
@@ -358,6 +359,7 @@ def _build_scenario() -> Scenario:
     debate = Debate(classroom)
     post = debate.post(classroom.ann)
     answer = debate.post(classroom.bo, parent=post)
+    debate.change(topic_mode=TopicMode.HIDDEN_UNTIL_REVEALED)
     world.start_epoch()
     world.accept(ADMIN, Void())
     valid: tuple[Command, ...] = (

@@ -27,6 +27,13 @@ class MissingTopicKeyError(CannotDecryptError):
         super().__init__(_("You can read this post once an instructor has signed in."))
 
 
+class DamagedPostError(CannotDecryptError):
+    """A post is not what an unmodified app would have written."""
+
+    def __init__(self) -> None:
+        super().__init__(_("This post is damaged and cannot be read."))
+
+
 @dataclass(frozen=True, slots=True)
 class TopicKey:
     """A decrypted topic key and its ID."""
@@ -91,7 +98,13 @@ class TopicKeyring:
         """
         if row.ciphertext == ERASED_CIPHERTEXT:
             raise ContentErasedError
-        return self._session.decryptor.decrypt_content(await self._item_key(row), row, TopicPostContent).text
+        decryptor = self._session.decryptor
+        item_key = await self._item_key(row)
+        try:
+            return decryptor.decrypt_content(item_key, row, TopicPostContent).text
+        except CannotDecryptError as error:
+            await decryptor.require_current_app()
+            raise DamagedPostError from error
 
     async def _item_key(self, row: TopicPostRow) -> bytes:
         decryptor = self._session.decryptor
@@ -110,7 +123,7 @@ class TopicKeyring:
         try:
             return unwrap_for_class(row.class_key, key.secret, row.commitment, context)
         except InvalidDataError as error:
-            raise CannotDecryptError(_("This post is damaged and cannot be read.")) from error
+            raise DamagedPostError from error
 
 
 async def prepare_version(

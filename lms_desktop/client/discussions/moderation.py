@@ -2,13 +2,13 @@
 
 from collections.abc import Sequence
 
-from lms_desktop.client.discussions.sharing import require_topic_key, send_shares, wrap_versions
+from lms_desktop.client.discussions.sharing import require_topic_key, share_course_topics, wrap_versions
 from lms_desktop.client.discussions.topics import require_found
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import AssignmentClose, TopicMode
-from lms_desktop.school.discussions.listing import TopicPostRow, list_unshared_versions
+from lms_desktop.school.courses.assignments import AssignmentClose
+from lms_desktop.school.discussions.listing import TopicPostRow
 from lms_desktop.school.discussions.moderation import (
     TopicMute,
     TopicPostHide,
@@ -39,15 +39,10 @@ async def build_approval(session: Session, assignment: int, rows: Sequence[Topic
 
 async def reveal_posts(session: Session, *, assignment: int) -> WriteResult:
     """Let the class read the posts of a topic that is hidden until revealed, except those hidden by staff."""
-    person = session.person.number
-    topic = require_found(await session.query(get_topic, assignment, person))
+    topic = require_found(await session.query(get_topic, assignment, session.person.number))
     sent = await session.send(TopicReveal(assignment), label=_("Reveal posts"))
-    # Until the command has committed, the ledger still lists the posts as held.
-    is_hidden_mode = topic.content.topic_mode is TopicMode.HIDDEN_UNTIL_REVEALED
-    rows = await session.query(list_unshared_versions, assignment, person, is_hidden_mode)
-    if rows:
-        key = await require_topic_key(session, topic)
-        await send_shares(session, assignment, await wrap_versions(session, rows, key))
+    if not sent.is_pending:  # Otherwise an earlier command may yet hide a post, or change the mode.
+        await share_course_topics(session, topic.course)
     return sent
 
 
@@ -57,9 +52,9 @@ async def set_hidden(session: Session, *, assignment: int, posts: Sequence[int],
     return await session.send(TopicPostHide(assignment, tuple(posts), hidden), label=label)
 
 
-async def dismiss_reports(session: Session, *, assignment: int, post: int) -> WriteResult:
-    """Close the reports about a post, and leave it visible."""
-    return await session.send(TopicReportDismiss(assignment, post), label=_("Dismiss report"))
+async def dismiss_reports(session: Session, *, assignment: int, version: int) -> WriteResult:
+    """Close the reports about a version of a post and earlier ones, and leave it visible."""
+    return await session.send(TopicReportDismiss(assignment, version), label=_("Dismiss report"))
 
 
 async def set_muted(
@@ -71,6 +66,6 @@ async def set_muted(
 
 
 async def set_locked(session: Session, *, assignment: int, locked: bool) -> WriteResult:
-    """Stop students without an extension from posting and editing, or allow it again."""
+    """Stop every student from posting and editing, or allow it again."""
     label = _("Lock a discussion") if locked else _("Unlock a discussion")
     return await session.send(AssignmentClose(assignment, locked), label=label)

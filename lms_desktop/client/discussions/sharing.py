@@ -24,7 +24,6 @@ from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses import drafts as school_drafts
 from lms_desktop.school.courses.assignments import Assignment
-from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.discussions.keys import (
     MAX_HOLDERS_PER_COMMAND,
     HolderKey,
@@ -91,13 +90,15 @@ class _CourseReaders:
         return override is not None and not override.content.exempt
 
 
-async def _load_readers(session: Session, course: int, overrides: Overrides) -> _CourseReaders:
+async def _load_readers(session: Session, course: int) -> _CourseReaders:
     rows = await session.query(list_eligible_students, course)
     students = {row.student: Recipient(row.key, row.encryption) for row in rows}
-    return _CourseReaders(course, students, await group_recipients(session, course), overrides)
+    return _CourseReaders(
+        course, students, await group_recipients(session, course), await load_overrides(session)
+    )
 
 
-async def share_course_topics(session: Session, course: int, overrides: Overrides) -> None:
+async def share_course_topics(session: Session, course: int) -> None:
     """Bring the keys and shared posts of an active course's topics up to date, as one of its instructors.
 
     Nothing is sent while an earlier run's commands are in the outbox.
@@ -108,27 +109,30 @@ async def share_course_topics(session: Session, course: int, overrides: Override
     if not session.supports(TopicKeyCreate):
         return
     person = session.person.number
-    topics = await session.query(list_topics, course, person)
     drafts = await _list_scheduled_topics(session, course)
-    if not (topics or drafts):
+    if not (drafts or await session.query(list_topics, course, person)):
         return
     if any(item.kind in _KINDS and not item.state.is_settled for item in await session.outbox()):
         return
-    readers = await _load_readers(session, course, overrides)
+    # The ledger changes between queries. In this order, no post gets a key that was outdated before it was
+    # written, and no key goes to someone who had left before it was created.
+    unshared = {
+        row.assignment: await session.query(list_unshared_versions, row.assignment, person)
+        for row in await session.query(list_topics_to_share, course, person)
+    }
     keys = await _load_keys_by_topic(session, course)
+    topics = await session.query(list_topics, course, person)
+    readers = await _load_readers(session, course)
     for number, stable_id, content in drafts:
         with suppress(CommandRejectedError):  # It was deleted meanwhile.
             audience = readers.audience(number, stable_id, content)
             await _extend_keys(session, audience, keys[stable_id])
             await _current_or_new_key(session, audience, keys[stable_id])
     now = await session.now_ms()
-    to_share = {row.assignment for row in await session.query(list_topics_to_share, course, person)}
     for topic in topics:
         with suppress(CommandRejectedError):
             audience = readers.audience(topic.assignment, topic.stable_id, topic.content)
-            rows = []
-            if topic.assignment in to_share:
-                rows = await session.query(list_unshared_versions, topic.assignment, person)
+            rows = unshared.get(topic.assignment, [])
             await _update_topic(session, topic, audience, keys[topic.stable_id], rows, now)
 
 
@@ -159,14 +163,14 @@ async def _update_topic(
     unshared: Sequence[TopicPostRow],
     now: int,
 ) -> None:
-    """A topic that has ended gets a new key only when there is a post to share."""
+    """An outdated key of a topic that has ended is replaced only when there is a post to share."""
     await _extend_keys(session, audience, keys)
     unshared = [row for row in unshared if row.author not in audience.excluded]
-    closes = topic.content.closes
-    has_ended = topic.is_archived or topic.is_locked or (closes is not None and has_passed(closes, now))
-    if unshared or not has_ended:
+    has_ended = topic.is_archived or topic.has_ended(now)
+    is_key_in_use = bool(keys) and not keys[-1].is_outdated
+    if unshared or is_key_in_use or not has_ended:
         key = await _current_or_new_key(session, audience, keys)
-        await send_shares(session, topic.assignment, await wrap_versions(session, unshared, key))
+        await _send_shares(session, topic.assignment, await wrap_versions(session, unshared, key))
 
 
 async def _extend_keys(session: Session, audience: _TopicAudience, keys: Sequence[TopicKeyRow]) -> None:
@@ -185,6 +189,7 @@ async def _current_or_new_key(
     if current is not None and audience.excluded.isdisjoint(keys[-1].holders):
         return current
     staff = await session.decryptor.staff_recipient(audience.course)
+    await session.decryptor.course_key(audience.course, staff.key)  # Without it, the audience is unknown.
     secret = generate_item_key()
 
     def context_of(command_id: CommandRef) -> EncryptionContext:
@@ -226,7 +231,7 @@ async def require_topic_key(session: Session, topic: TopicRow) -> TopicKey:
     """
     keys = await session.query(list_topic_keys, topic.assignment, session.person.number)
     if topic.is_instructor:
-        readers = await _load_readers(session, topic.course, await load_overrides(session))
+        readers = await _load_readers(session, topic.course)
         audience = readers.audience(topic.assignment, topic.stable_id, topic.content)
         return await _current_or_new_key(session, audience, keys)
     key = await TopicKeyring(session, keys).current()
@@ -253,7 +258,7 @@ async def wrap_versions(session: Session, rows: Sequence[TopicPostRow], key: Top
     return wrapped
 
 
-async def send_shares(session: Session, assignment: int, keys: Sequence[VersionKey]) -> None:
+async def _send_shares(session: Session, assignment: int, keys: Sequence[VersionKey]) -> None:
     """Share versions that are not held, in as many commands as they need."""
     for start in range(0, len(keys), MAX_POSTS_PER_COMMAND):
         command = TopicPostShare(assignment, tuple(keys[start : start + MAX_POSTS_PER_COMMAND]))

@@ -92,14 +92,12 @@ class Discussion:
     Attributes:
         posts: Oldest first, each followed by its replies.
         unsent: Oldest first.
-        availability: When students may post. For a student, it includes their extension.
         obstacle: Says why the user cannot post or edit now, or is empty.
     """
 
     topic: TopicRow
     posts: tuple[DecryptedPost, ...]
     unsent: tuple[UnsentPost, ...]
-    availability: deadlines.Availability
     obstacle: str
 
     @property
@@ -138,7 +136,7 @@ class Discussion:
     def can_approve(self, post: DecryptedPost) -> bool:
         """Return whether the post waits for the user's approval."""
         row = post.row
-        needs_approval = self.topic.content.topic_mode is TopicMode.APPROVE_FIRST and row.is_held
+        needs_approval = row.is_held and not self.topic.awaits_reveal
         return (
             needs_approval
             and row.can_moderate
@@ -171,11 +169,13 @@ def describe_status(topic: TopicRow, row: TopicPostRow) -> str:
         return ""
     if row.is_hidden:
         return _("Hidden by staff")
-    if row.is_held and topic.content.topic_mode is TopicMode.APPROVE_FIRST:
-        return _("Edit waiting for approval") if row.is_edited else _("Waiting for approval")
-    if row.is_held:
+    if not row.is_held:
+        return "" if row.topic_key else _("The class sees it once an instructor signs in")
+    if topic.awaits_reveal:
         return _("Not revealed yet")
-    return "" if row.topic_key else _("The class sees it once an instructor signs in")
+    if row.is_late:
+        return _("Arrived after the end. Waiting for approval")
+    return _("Edit waiting for approval") if row.is_edited else _("Waiting for approval")
 
 
 def group_replies(rows: Sequence[TopicReplyRow]) -> dict[int, list[TopicReplyRow]]:
@@ -235,11 +235,10 @@ async def load_discussion(
     unsent = await _load_unsent(session, topic, outbox, rejected, listed)
     override = overrides.effective.get((assignment, person))
     extension = override.content.until if override else None
-    content = topic.content
-    deadline = deadlines.effective_deadline(content.due, extension)
-    dates = deadlines.Availability(deadline, content.opens, content.closes, extension, topic.is_locked)
-    obstacle = _describe_obstacle(session, topic, overrides) or _describe_dates(session, topic, dates, now)
-    return Discussion(topic, posts, unsent, dates, obstacle)
+    obstacle = _describe_obstacle(session, topic, overrides)
+    if not (obstacle or topic.is_staff):
+        obstacle = describe_dates(session, topic, extension, now)
+    return Discussion(topic, posts, unsent, obstacle)
 
 
 def _describe_obstacle(session: Session, topic: TopicRow, overrides: Overrides) -> str:
@@ -258,13 +257,13 @@ def _describe_obstacle(session: Session, topic: TopicRow, overrides: Overrides) 
     return Outcome.MUTED.message if topic.is_muted else ""
 
 
-def _describe_dates(session: Session, topic: TopicRow, dates: deadlines.Availability, now: int) -> str:
-    if topic.is_staff or dates.is_open(now):
-        return ""
-    if dates.opens is not None and dates.is_upcoming(now):
-        opens = format_datetime(dates.opens, session.zone, now)
-        return _("This discussion is not open yet. Opens: {date}.").format(date=opens)
-    return Outcome.TOPIC_LOCKED.message
+def describe_dates(session: Session, topic: TopicRow, extension: int | None, now: int) -> str:
+    """Say why a student with this extension cannot post at the time `now`, or return an empty string."""
+    opens = topic.content.opens
+    if opens is not None and now < opens:
+        date = format_datetime(opens, session.zone, now)
+        return _("This discussion is not open yet. Opens: {date}.").format(date=date)
+    return Outcome.TOPIC_LOCKED.message if topic.has_ended(now, extension) else ""
 
 
 async def load_student_posts(session: Session, *, assignment: int, student: int) -> tuple[StudentPost, ...]:
@@ -395,15 +394,18 @@ async def prepare_post(
         session.query(list_topic_keys, assignment, session.person.number),
     )
     topic = require_found(topics)
-    encrypt, permit = await asyncio.gather(
-        prepare_version(session, topic, keys, text.strip()), _find_permit(session, topic)
+    encrypt, permit, now = await asyncio.gather(
+        prepare_version(session, topic, keys, text.strip()), _find_permit(session, topic), session.now_ms()
     )
+    was_open = not topic.has_ended(now, permit.until if permit else None)
 
     def build(command_id: CommandRef) -> TopicPost | TopicPostEdit:
         content, class_key = encrypt(command_id)
+        if not (was_open or topic.is_staff):
+            class_key = None  # The log would keep it, although the post will be held or rejected.
         if kind is TopicPostEdit and target is not None:
-            return TopicPostEdit(assignment, target, content, class_key, permit)
-        return TopicPost(assignment, target, content, class_key, permit)
+            return TopicPostEdit(assignment, target, content, class_key, permit, was_open)
+        return TopicPost(assignment, target, content, class_key, permit, was_open)
 
     return build
 
@@ -415,7 +417,7 @@ async def _find_permit(session: Session, topic: TopicRow) -> ExtensionPermit | N
     status = await session.status()
     closes = topic.content.closes
     closes_soon = closes is not None and deadlines.has_passed(closes, await session.now_ms() + deadlines.DAY)
-    if topic.is_locked or closes_soon or not status.quorum:
+    if closes_soon or not status.quorum:
         return await get_own_permit(session, topic.assignment)
     return None
 

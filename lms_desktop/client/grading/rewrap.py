@@ -157,7 +157,7 @@ class Rewrapper:
                         if not course.archived:  # Each rejection would trigger another attempt.
                             await publish_overdue(self._session, course=course.course)
                             await self._disclose_stranded(course.course)
-                            await share_course_topics(self._session, course.course, override_set)
+                            await share_course_topics(self._session, course.course)
         except SignedOutError:
             return
         except ClientError as error:

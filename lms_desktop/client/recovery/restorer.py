@@ -270,7 +270,7 @@ class _Restorer:
             return await build_approval(session, command.assignment, rows) if rows else Void()
         target = command.parent if isinstance(command, TopicPost) else command.post
         build = await prepare_post(session, type(command), command.assignment, target, plaintext.text)
-        return build(command_id)
+        return replace(build(command_id), was_open=command.was_open)
 
     async def _reencrypt(self, command: _StudentItem, plaintext: Any, command_id: CommandRef) -> Command:
         """Encrypt a grade or post for the current keys of its student and their staff."""

@@ -145,13 +145,12 @@ class Assignment(Record):
     selected_only: bool = False
     opens: Annotated[Timestamp | None, Since(2)] = None
     closes: Annotated[Timestamp | None, Since(2)] = None
+    topic_mode: Annotated[TopicMode, Since(2)] = TopicMode.OPEN
 
     @property
     def expects_work(self) -> bool:
         """See `SubmissionType.expects_work`."""
         return self.submission_type.expects_work
-
-    topic_mode: Annotated[TopicMode, Since(2)] = TopicMode.OPEN
 
     @property
     def is_topic(self) -> bool:

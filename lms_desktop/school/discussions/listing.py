@@ -9,12 +9,12 @@ from typing import Any, Final
 
 import msgspec
 
-from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.courses.courses import teaches_student_sql
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.discussions.topics import (
+    AWAITS_REVEAL_SQL,
     CLASS,
-    HOLDS_POSTS_SQL,
+    IS_HELD_SQL,
     IS_TOPIC_SQL,
     get_topic,
     is_erased_sql,
@@ -54,10 +54,12 @@ class TopicPostRow(EncryptedRow):
         posted: When its first version was written.
         is_placeholder: It has no author, ciphertext or keys.
         is_held: The version waits for approval, or for the topic to be revealed.
+        is_late: It arrived after the topic had ended. Only its author and moderators are told.
         is_unread: It is a reply to one of the reader's posts that they have not seen.
         is_reported: The reader has reported this version.
         can_moderate: The reader is one of its moderators.
         is_author_muted: Only moderators are told this, and the names of the `reporters` of open reports.
+        is_edited_since_report: One of those reports is about another version.
         topic_key: The ID of the key that decrypts `class_key`, if the version is shared.
         page: The zero-based page of the list that it is on, out of `pages`.
     """
@@ -72,11 +74,13 @@ class TopicPostRow(EncryptedRow):
     is_placeholder: bool
     is_hidden: bool
     is_held: bool
+    is_late: bool
     is_unread: bool
     is_reported: bool
     can_moderate: bool
     is_author_muted: bool
     reporters: tuple[str, ...]
+    is_edited_since_report: bool
     topic_key: int | None
     class_key: bytes | None
     page: int = 0
@@ -97,8 +101,9 @@ _SEES_HISTORY = f"(p.author = :reader OR {_MODERATES})"
 _NEWEST_SHARED = f"""(SELECT v.version FROM school_topic_versions v
     WHERE v.post = p.post AND {is_shared_sql("v.version")} ORDER BY v.position DESC LIMIT 1)"""
 _IS_REPORTED = "EXISTS (SELECT 1 FROM school_topic_reports t WHERE t.post = p.post AND t.is_open)"
-_AWAITS_APPROVAL = f"""(r.topic_mode = {TopicMode.APPROVE_FIRST:d} AND NOT p.is_by_staff AND NOT p.is_hidden
-    AND NOT {is_shared_sql("p.latest")} AND NOT {is_erased_sql("p.latest")})"""
+_AWAITS_APPROVAL = f"""(NOT p.is_hidden AND NOT {AWAITS_REVEAL_SQL} AND EXISTS (
+    SELECT 1 FROM school_topic_versions v
+    WHERE v.version = p.latest AND {IS_HELD_SQL} AND NOT {is_erased_sql("v.version")}))"""
 _FILTERS = {
     PostFilter.ALL: "NOT p.is_hidden OR p.author = :reader",
     PostFilter.TO_REVIEW: f"{_MODERATES} AND ({_IS_REPORTED} OR {_AWAITS_APPROVAL})",
@@ -118,7 +123,7 @@ SELECT {ITEM_COLUMNS}, ei.course, ei.assignment, ei.author, ei.client_session, e
     0 AS is_placeholder,
     coalesce((SELECT m.name FROM school_people m WHERE m.person = q.author
         AND ({_MODERATES} OR NOT q.is_hidden)), '') AS parent_name,
-    {HOLDS_POSTS_SQL} AND NOT p.is_by_staff AND c.key IS NULL AS is_held,
+    {IS_HELD_SQL} AS is_held, v.is_late AND {_SEES_HISTORY} AS is_late,
     q.author IS :reader AND p.author <> :reader AND NOT p.is_seen AS is_unread,
     EXISTS (SELECT 1 FROM school_topic_reports t
         WHERE t.post = p.post AND t.reporter = :reader AND t.version = v.version) AS is_reported,
@@ -127,6 +132,9 @@ SELECT {ITEM_COLUMNS}, ei.course, ei.assignment, ei.author, ei.client_session, e
         WHERE m.assignment = p.assignment AND m.student = p.author) AS is_author_muted,
     (SELECT json_group_array(m.name) FROM school_topic_reports t CROSS JOIN school_people m
         ON m.person = t.reporter WHERE t.post = p.post AND t.is_open AND {_MODERATES}) AS reporters,
+    EXISTS (SELECT 1 FROM school_topic_reports t
+        WHERE t.post = p.post AND t.is_open AND t.version <> v.version AND {_MODERATES})
+        AS is_edited_since_report,
     c.key AS topic_key, c.wrapped_key AS class_key, 0 AS page, 1 AS pages
 FROM json_each(:versions)
 CROSS JOIN school_topic_versions v ON v.version = json_each.value
@@ -239,7 +247,7 @@ _UNSHARED = f"""CROSS JOIN school_topic_versions v ON v.post = p.post
 LEFT JOIN school_item_recipients c ON c.item = v.version AND c.recipient = {CLASS}
 WHERE NOT p.is_hidden
     AND CASE WHEN c.key NOT NULL THEN {is_erased_sql("c.key")}
-        ELSE v.version = p.latest AND (:held OR p.is_by_staff OR NOT {HOLDS_POSTS_SQL}) END
+        ELSE v.version = p.latest AND (:held OR NOT {IS_HELD_SQL}) END
     AND NOT {is_erased_sql("v.version")} AND {_MODERATES}"""
 
 

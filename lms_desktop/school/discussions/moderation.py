@@ -1,6 +1,8 @@
 """Hiding and reporting posts, muting students and revealing topics."""
 
 from lms_desktop.i18n import N_
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.courses.courses import (
     is_enrolled,
     require_ever_enrolled,
@@ -40,7 +42,10 @@ class TopicMute(Command):
 
 
 class TopicReveal(Command):
-    """Stop holding posts in a topic that is hidden until revealed (instructors). It cannot be undone."""
+    """Release the held posts of a topic that is hidden until revealed (instructors).
+
+    It holds no more until its mode is changed. Repeating the command has no effect.
+    """
 
     TRAITS = Trait.RESTORABLE
 
@@ -57,23 +62,24 @@ class TopicPostReport(Command):
 
 
 class TopicReportDismiss(Command):
-    """Close the reports about a post without hiding it (its author's staff)."""
+    """Close the reports about a version and earlier ones, without hiding the post (its author's staff)."""
 
     TRAITS = Trait.RESTORABLE
 
     assignment: Number
-    post: Number
+    version: Number
 
 
-def _close_reports(db: Database, posts: list[int]) -> None:
-    db.executemany("UPDATE school_topic_reports SET is_open = 0 WHERE post = ?", [(post,) for post in posts])
+def _position_sql(version: str) -> str:
+    return f"(SELECT v.position FROM school_topic_versions v WHERE v.version = {version})"
 
 
 def _set_hidden(db: Database, posts: list[int], *, hidden: bool) -> None:
     sql = "UPDATE school_topic_posts SET is_hidden = ? WHERE post = ?"
     db.executemany(sql, [(hidden, post) for post in posts])
     if hidden:
-        _close_reports(db, posts)
+        sql = "UPDATE school_topic_reports SET is_open = 0 WHERE post = ?"
+        db.executemany(sql, [(post,) for post in posts])
 
 
 @rule(
@@ -137,9 +143,17 @@ def _apply_topic_mute(db: Database, command: TopicMute, ctx: CommandContext) -> 
     since=2,
 )
 def _apply_topic_reveal(db: Database, command: TopicReveal, ctx: CommandContext) -> RuleResult:
-    assignment = require_topic(db, command.assignment).assignment
+    topic = require_topic(db, command.assignment)
+    assignment = topic.assignment
     require_staff(db, assignment.course, ctx)
-    db.execute("INSERT OR IGNORE INTO school_revealed_topics VALUES (?)", (assignment.number,))
+    require(topic.mode == TopicMode.HIDDEN_UNTIL_REVEALED, Outcome.NOTHING_TO_REVEAL)
+    if topic.holds_posts:
+        sql = "INSERT OR REPLACE INTO school_revealed_topics VALUES (?, ?)"
+        db.execute(sql, (assignment.number, ctx.index))
+        sql = """
+            UPDATE school_topic_versions SET was_held = 0
+            WHERE post IN (SELECT post FROM school_topic_posts WHERE assignment = ?)"""
+        db.execute(sql, (assignment.number,))
     return assignment.rule_result((assignment.number,), Changes.DISCUSSIONS)
 
 
@@ -157,11 +171,18 @@ def _apply_topic_post_report(db: Database, command: TopicPostReport, ctx: Comman
     post = require_post(db, assignment.number, command.version)
     require(select_int(db, f"SELECT {is_shared_sql('?')}", (command.version,)), Outcome.UNKNOWN_POST)
     require(post.author != ctx.author, Outcome.INVALID)
+    sql = f"""
+        SELECT count(*) FROM school_topic_reports t
+        WHERE t.post = :post AND t.reporter = :reporter
+            AND {_position_sql("t.version")} >= {_position_sql(":version")}"""
+    if select_int(db, sql, {"post": post.post, "reporter": ctx.author, "version": command.version}):
+        return RuleResult((command.version,), Changes.NOTHING, audited=False)
     sql = """
-        INSERT INTO school_topic_reports VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
-        SET version = excluded.version, is_open = excluded.is_open, timestamp = excluded.timestamp
-        WHERE (SELECT position FROM school_topic_versions v WHERE v.version = excluded.version)
-            > (SELECT position FROM school_topic_versions v WHERE v.version = school_topic_reports.version)"""
+        SELECT count(*) FROM school_topic_posts p CROSS JOIN school_topic_reports t ON t.post = p.post
+        WHERE p.assignment = ? AND t.reporter = ? AND p.post <> ? AND NOT p.is_hidden"""
+    reported = select_int(db, sql, (assignment.number, ctx.author, post.post))
+    require(reported < limits.MAX_TOPIC_REPORTS, Outcome.TOO_MANY_REPORTS)
+    sql = "INSERT OR REPLACE INTO school_topic_reports VALUES (?, ?, ?, ?, ?)"
     db.execute(sql, (post.post, ctx.author, command.version, not post.is_hidden, ctx.timestamp))
     return assignment.rule_result((command.version,), Changes.DISCUSSIONS, student=ctx.author)
 
@@ -175,7 +196,10 @@ def _apply_topic_post_report(db: Database, command: TopicPostReport, ctx: Comman
 )
 def _apply_topic_report_dismiss(db: Database, command: TopicReportDismiss, ctx: CommandContext) -> RuleResult:
     assignment = require_topic(db, command.assignment).assignment
-    post = require_post(db, assignment.number, command.post)
+    post = require_post(db, assignment.number, command.version)
     require_staff_for_student(db, assignment.course, post.author, ctx)
-    _close_reports(db, [post.post])
-    return assignment.rule_result((post.post,), Changes.DISCUSSIONS)
+    sql = f"""
+        UPDATE school_topic_reports AS t SET is_open = 0
+        WHERE t.post = ? AND {_position_sql("t.version")} <= {_position_sql("?")}"""
+    db.execute(sql, (post.post, command.version))
+    return assignment.rule_result((command.version,), Changes.DISCUSSIONS)

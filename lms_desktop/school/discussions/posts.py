@@ -1,6 +1,8 @@
 """Writing and editing posts, and sharing their versions with the class."""
 
-from typing import Annotated, Final
+from typing import Annotated, Final, NamedTuple
+
+from msgspec import Meta
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
@@ -9,8 +11,8 @@ from lms_desktop.school.courses.overrides import ExtensionPermit, verify_extensi
 from lms_desktop.school.discussions.keys import is_holder, is_topic_key
 from lms_desktop.school.discussions.topics import (
     CLASS,
+    IS_HELD_SQL,
     TopicInfo,
-    is_shared_sql,
     require_post,
     require_topic,
     version_count_sql,
@@ -50,7 +52,7 @@ class TopicPostContent(ItemPlaintext):
     TYPE = "topic-post"
     SINCE = 2
 
-    text: str
+    text: Annotated[str, Meta(max_length=limits.MAX_TOPIC_POST_LENGTH)]
 
 
 class TopicPost(Command):
@@ -60,7 +62,9 @@ class TopicPost(Command):
         parent: The post that it replies to, which must not be a reply.
         content: Encrypted for its author, as the item's student, and for their staff.
         class_key: The item key, encrypted with a topic key. It is ignored if the topic holds the post.
-        permit: Lets a student with an extension post after the topic has closed.
+        permit: Lets a student with an extension post after the closing date.
+        was_open: Its author says that the topic had not ended when they wrote it. If it has since, the post
+            is held instead of rejected.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
@@ -70,6 +74,7 @@ class TopicPost(Command):
     content: EncryptedItem
     class_key: ErasableWrappedKey | None = None
     permit: ExtensionPermit | None = None
+    was_open: bool = False
 
 
 class TopicPostEdit(Command):
@@ -82,6 +87,7 @@ class TopicPostEdit(Command):
     content: EncryptedItem
     class_key: ErasableWrappedKey | None = None
     permit: ExtensionPermit | None = None
+    was_open: bool = False
 
 
 class VersionKey(Record):
@@ -115,27 +121,38 @@ class TopicRepliesSeen(Command):
     replies: PostIds
 
 
-def _require_student_may_write(
-    db: Database, topic: TopicInfo, permit: ExtensionPermit | None, ctx: CommandContext
-) -> None:
+class _Arrival(NamedTuple):
+    """How a new version is treated. It `is_late` if a student's arrives after the topic has ended."""
+
+    is_by_staff: bool
+    is_late: bool
+
+
+def _validate_student(
+    db: Database, topic: TopicInfo, command: TopicPost | TopicPostEdit, ctx: CommandContext
+) -> bool:
+    """Reject a version by a student who may not write. Return whether the topic has ended for them."""
     assignment = topic.assignment
     require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
-    dates = assignment.availability(verify_extension_permit(db, assignment.number, ctx.author, permit))
+    dates = assignment.availability(
+        verify_extension_permit(db, assignment.number, ctx.author, command.permit)
+    )
     require(not dates.is_upcoming(ctx.timestamp), Outcome.TOPIC_NOT_OPEN)
-    require(not dates.has_closed(ctx.timestamp), Outcome.TOPIC_LOCKED)
+    has_ended = assignment.closed or dates.is_past_closing(ctx.timestamp)
+    require(command.was_open or not has_ended, Outcome.TOPIC_LOCKED)
     sql = "SELECT 1 FROM school_topic_mutes WHERE assignment = ? AND student = ?"
     require_no_row(db, Outcome.MUTED, sql, (assignment.number, ctx.author))
+    return bool(has_ended)
 
 
 def _validate_version(
     db: Database, topic: TopicInfo, command: TopicPost | TopicPostEdit, ctx: CommandContext
-) -> bool:
-    """Reject a version that its author may not add. Return whether they are on the staff."""
+) -> _Arrival:
+    """Reject a version that its author may not add."""
     course = topic.assignment.course
     require(not topic.assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
     is_by_staff = is_staff_or_assistant(db, course, ctx.author)
-    if not is_by_staff:
-        _require_student_may_write(db, topic, command.permit, ctx)
+    is_late = False if is_by_staff else _validate_student(db, topic, command, ctx)
     written = select_int(db, f"SELECT {version_count_sql('?', '?')}", (command.assignment, ctx.author))
     limit = limits.MAX_STAFF_TOPIC_VERSIONS if is_by_staff else limits.MAX_STUDENT_TOPIC_VERSIONS
     require(written < limit, Outcome.TOO_MANY_TOPIC_POSTS)
@@ -143,7 +160,7 @@ def _validate_version(
     require(command.content.student is not None, Outcome.WRONG_KEY)
     validate_encrypted_item(db, course, ctx.author, command.content)
     require_new_item(db, ctx)
-    return is_by_staff
+    return _Arrival(is_by_staff, is_late)
 
 
 def _store_version(
@@ -153,7 +170,7 @@ def _store_version(
     ctx: CommandContext,
     *,
     post: int,
-    is_by_staff: bool,
+    arrival: _Arrival,
 ) -> bool:
     """Store a version, and return whether it is shared.
 
@@ -171,11 +188,20 @@ def _store_version(
         assignment=command.assignment,
         student=ctx.author,
     )
-    insert(db, "school_topic_versions", version=ctx.record_id, post=post, position=ctx.index)
+    is_held = not arrival.is_by_staff and (topic.holds_posts or arrival.is_late)
+    insert(
+        db,
+        "school_topic_versions",
+        version=ctx.record_id,
+        post=post,
+        was_held=is_held,
+        is_late=arrival.is_late,
+        position=ctx.index,
+    )
     class_key = command.class_key
-    if class_key is None or not is_topic_key(db, course, topic.stable_id, class_key.key):
+    if is_held or class_key is None or not is_topic_key(db, course, topic.stable_id, class_key.key):
         return False
-    if not is_by_staff and (topic.holds_posts or not is_holder(db, class_key.key, ctx.author)):
+    if not (arrival.is_by_staff or is_holder(db, class_key.key, ctx.author)):
         return False
     set_recipient(db, ctx.record_id, CLASS, class_key)
     return True
@@ -191,12 +217,12 @@ def _store_version(
 )
 def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> RuleResult:
     topic = require_topic(db, command.assignment)
-    is_by_staff = _validate_version(db, topic, command, ctx)
+    arrival = _validate_version(db, topic, command, ctx)
     if command.parent is not None:
         parent = require_post(db, command.assignment, command.parent)
         require(parent.post == command.parent and parent.parent is None, Outcome.UNKNOWN_POST)
     post = ctx.record_id
-    is_shared = _store_version(db, topic, command, ctx, post=post, is_by_staff=is_by_staff)
+    is_shared = _store_version(db, topic, command, ctx, post=post, arrival=arrival)
     insert(
         db,
         "school_topic_posts",
@@ -204,13 +230,13 @@ def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> 
         assignment=command.assignment,
         parent=command.parent,
         author=ctx.author,
-        is_by_staff=is_by_staff,
+        is_by_staff=arrival.is_by_staff,
         latest=post,
         timestamp=ctx.timestamp,
         position=ctx.index,
     )
     changes = Changes.DISCUSSIONS
-    if not is_by_staff and get_current_records(db, command.assignment, ctx.author).submission is None:
+    if not arrival.is_by_staff and get_current_records(db, command.assignment, ctx.author).submission is None:
         # It stays their work even if it is held or hidden, so that moderating never changes a total.
         set_current_record(db, command.assignment, ctx.author, "submission", post)
         changes |= Changes.SUBMISSIONS | Changes.PROGRESS
@@ -227,15 +253,25 @@ def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> 
 )
 def _apply_topic_post_edit(db: Database, command: TopicPostEdit, ctx: CommandContext) -> RuleResult:
     topic = require_topic(db, command.assignment)
-    is_by_staff = _validate_version(db, topic, command, ctx)
+    arrival = _validate_version(db, topic, command, ctx)
     post = require_post(db, command.assignment, command.post)
     require(post.author == ctx.author, Outcome.NOT_OWNER)
     require(not post.is_hidden, Outcome.POST_HIDDEN)
-    is_shared = _store_version(db, topic, command, ctx, post=post.post, is_by_staff=is_by_staff)
+    is_shared = _store_version(db, topic, command, ctx, post=post.post, arrival=arrival)
     db.execute("UPDATE school_topic_posts SET latest = ? WHERE post = ?", (ctx.record_id, post.post))
     return topic.assignment.rule_result(
         (post.post, ctx.record_id, is_shared), Changes.DISCUSSIONS, student=None if is_shared else ctx.author
     )
+
+
+def _is_held(db: Database, version: int) -> bool:
+    sql = f"""
+        SELECT {IS_HELD_SQL} FROM school_topic_versions v
+        CROSS JOIN school_topic_posts p ON p.post = v.post
+        CROSS JOIN school_assignments a ON a.assignment = p.assignment
+        CROSS JOIN school_revisions r ON r.revision = a.revision
+        WHERE v.version = ?"""
+    return bool(select_int(db, sql, (version,)))
 
 
 def _share_versions(
@@ -248,8 +284,7 @@ def _share_versions(
         post = require_post(db, command.assignment, entry.version)
         require_staff_for_student(db, course, post.author, ctx)
         require(is_topic_key(db, course, topic.stable_id, entry.class_key.key), Outcome.UNKNOWN_ITEM)
-        was_shared = select_int(db, f"SELECT {is_shared_sql('?')}", (entry.version,))
-        if approve or was_shared or post.is_by_staff or not topic.holds_posts:
+        if approve or not _is_held(db, entry.version):
             shared.append(entry)
     for entry in shared:
         set_recipient(db, entry.version, CLASS, entry.class_key)

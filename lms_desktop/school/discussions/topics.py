@@ -5,8 +5,9 @@ it. A post has one or more versions, each an encrypted item for its author and t
 is that of its first version.
 
 A version is *shared* once it has the recipient `CLASS`, whose wrapped key is the item key encrypted with a
-topic key. Until then no classmate can decrypt it. A student's version is *held* while it is not shared
-because of the topic's mode.
+topic key. Until then no classmate can decrypt it. A student's version that is not shared is *held* if the
+topic holds posts, or did when it arrived, or had ended by then. So only an approval or a reveal releases it,
+and a change of mode never does.
 """
 
 from typing import Final, NamedTuple
@@ -18,6 +19,7 @@ from lms_desktop.school.courses.assignments import (
     TopicMode,
     require_active_assignment,
 )
+from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote
@@ -46,6 +48,8 @@ CREATE INDEX IF NOT EXISTS school_topic_posts_parent ON school_topic_posts (pare
 CREATE TABLE IF NOT EXISTS school_topic_versions (
     version INTEGER PRIMARY KEY,
     post INTEGER NOT NULL,
+    was_held INTEGER NOT NULL, -- on arrival. A reveal clears it
+    is_late INTEGER NOT NULL, -- it arrived after the topic had ended
     position INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_topic_versions_post ON school_topic_versions (post, position);
@@ -62,14 +66,20 @@ CREATE TABLE IF NOT EXISTS school_topic_mutes (
     student INTEGER NOT NULL,
     PRIMARY KEY (assignment, student)
 ) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS school_revealed_topics (assignment INTEGER PRIMARY KEY);
+CREATE TABLE IF NOT EXISTS school_revealed_topics (
+    assignment INTEGER PRIMARY KEY,
+    position INTEGER NOT NULL -- of its latest reveal
+);
 """)
 
-_IS_REVEALED = "EXISTS (SELECT 1 FROM school_revealed_topics z WHERE z.assignment = a.assignment)"
+_IS_REVEALED = f"""EXISTS (SELECT 1 FROM school_revealed_topics z WHERE z.assignment = a.assignment
+    AND NOT EXISTS (SELECT 1 FROM school_revisions x WHERE x.item = a.assignment AND x.position > z.position
+        AND NOT x.conflicting AND x.topic_mode <> {TopicMode.HIDDEN_UNTIL_REVEALED:d}))"""
 IS_TOPIC_SQL: Final = f"r.submission_type = {SubmissionType.DISCUSSION:d}"
 """Whether the revision ``r`` is of a topic."""
-HOLDS_POSTS_SQL: Final = f"""(r.topic_mode = {TopicMode.APPROVE_FIRST:d}
-    OR (r.topic_mode = {TopicMode.HIDDEN_UNTIL_REVEALED:d} AND NOT {_IS_REVEALED}))"""
+AWAITS_REVEAL_SQL: Final = f"(r.topic_mode = {TopicMode.HIDDEN_UNTIL_REVEALED:d} AND NOT {_IS_REVEALED})"
+"""Whether the topic ``a``, with the revision ``r``, has not been revealed since it was given that mode."""
+HOLDS_POSTS_SQL: Final = f"(r.topic_mode = {TopicMode.APPROVE_FIRST:d} OR {AWAITS_REVEAL_SQL})"
 """Whether the topic ``a``, with the revision ``r``, holds students' new versions."""
 
 
@@ -78,6 +88,12 @@ def is_shared_sql(version: str) -> str:
     return (
         f"EXISTS (SELECT 1 FROM school_item_recipients y WHERE y.item = {version} AND y.recipient = {CLASS})"
     )
+
+
+IS_HELD_SQL: Final = (
+    f"(NOT p.is_by_staff AND (v.was_held OR {HOLDS_POSTS_SQL}) AND NOT {is_shared_sql('v.version')})"
+)
+"""Whether the version ``v`` of the post ``p`` is held. The other aliases are those of `HOLDS_POSTS_SQL`."""
 
 
 def is_erased_sql(item: str) -> str:
@@ -97,6 +113,7 @@ class TopicInfo(NamedTuple):
 
     assignment: AssignmentInfo
     stable_id: int
+    mode: int
     holds_posts: bool
 
 
@@ -104,7 +121,7 @@ def require_topic(db: Database, number: int) -> TopicInfo:
     """Return a topic. Reject the command if there is none with this ID, or its course is archived."""
     assignment = require_active_assignment(db, number)
     sql = f"""
-        SELECT a.stable_id, {HOLDS_POSTS_SQL}
+        SELECT a.stable_id, r.topic_mode, {HOLDS_POSTS_SQL}
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.assignment = ? AND {IS_TOPIC_SQL}"""
     return TopicInfo(assignment, *require_row(db, Outcome.NOT_A_TOPIC, sql, (number,)))
@@ -135,7 +152,7 @@ class TopicRow(Row):
     Attributes:
         stable_id: The ID to which its keys are bound. See `AssignmentRow`.
         is_archived: It or its course is archived.
-        is_locked: Staff have closed it by hand.
+        is_locked: Staff have closed it by hand. Unlike other work, it is then closed despite an extension.
         holds_posts: Students' new posts wait for approval, or for the topic to be revealed.
         is_instructor: The person teaches the whole course.
         is_assistant: They are a teaching assistant of one of its groups.
@@ -160,6 +177,16 @@ class TopicRow(Row):
     def is_staff(self) -> bool:
         """Whether the person is an instructor or a teaching assistant of the course."""
         return self.is_instructor or self.is_assistant
+
+    @property
+    def awaits_reveal(self) -> bool:
+        """Whether held posts wait for a reveal. Otherwise they wait for approval."""
+        return self.holds_posts and self.content.topic_mode is TopicMode.HIDDEN_UNTIL_REVEALED
+
+    def has_ended(self, now: int, extension: int | None = None) -> bool:
+        """Return whether it is locked, or past its closing date and a student's extension (Unix ms)."""
+        closes = self.content.closes
+        return self.is_locked or (closes is not None and has_passed(max(closes, extension or 0), now))
 
 
 _STAFF = "SELECT 1 FROM school_staff f WHERE f.course = a.course AND f.person = :reader"

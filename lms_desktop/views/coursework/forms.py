@@ -267,6 +267,9 @@ class TopicForm(QWidget):
             self._modes[mode].setAccessibleDescription(explanation)
             column.addWidget(self._modes[mode])
             column.addLayout(vbox(label(explanation, "small", wrap=True), margins=(28, 0, 0, 6)))
+        if work.row is not None:
+            note = _("A change applies to new posts. Earlier ones that are held still need your decision.")
+            column.addWidget(label(note, "small", wrap=True))
         self.setLayout(column)
         self._modes[work.content.topic_mode].setChecked(True)
 

@@ -134,7 +134,7 @@ class TopicActions:
 
     def dismiss_reports(self, row: TopicPostRow) -> None:
         """Keep a reported post."""
-        write = moderation.dismiss_reports(self._session, assignment=self._assignment, post=row.post)
+        write = moderation.dismiss_reports(self._session, assignment=self._assignment, version=row.version)
         self._start(write, _("Report dismissed"))
 
     def set_muted(self, row: TopicPostRow, muted: bool) -> None:

@@ -89,14 +89,22 @@ class TopicPostCard(QWidget):
             card.body.addLayout(hbox(*marks, None))
         links = self._add_text(card)
         if row.reporters:
-            reported = _("Reported by {names}").format(names=", ".join(row.reporters))
-            card.body.addWidget(Banner(reported, "warning"))
+            card.body.addWidget(Banner(self._describe_reports(), "warning"))
         if links := [*links, *self._build_staff_links(), *self._build_reader_links()]:
             card.body.addLayout(hbox(*links, None, gap=16))
 
     def moveEvent(self, event: QMoveEvent) -> None:
         super().moveEvent(event)
         self.moved.emit(event.pos().y() - event.oldPos().y())
+
+    def _describe_reports(self) -> str:
+        if self._row.is_edited_since_report:
+            text = _(
+                "An earlier version was reported by {names}. Choose Edit history in the menu to read it."
+            )
+        else:
+            text = _("Reported by {names}")
+        return text.format(names=", ".join(self._row.reporters))
 
     def _build_header(self) -> QHBoxLayout:
         row = self._row

@@ -11,11 +11,11 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.discussions import topics as api
 from lms_desktop.client.discussions.topics import Discussion
-from lms_desktop.client.session import Role
+from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, format_integer
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.discussions.listing import PostFilter
+from lms_desktop.school.discussions.topics import get_topic
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.discussions.actions import TopicActions
 from lms_desktop.views.discussions.cards import PostCardState, create_unsent_card
@@ -42,6 +42,7 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 MAX_WIDTH: Final = 900
+STUDENT_EDITOR_LINES: Final = 4
 SCROLL_DELAY_MS: Final = 50
 """Lets new cards get their place before the page scrolls to one."""
 _FILTER_TITLES: Final = {
@@ -68,7 +69,9 @@ class PostComposer(Card):
         self._page = page
         self._assignment = assignment
         self._on_sent = on_sent
-        self.text = create_editor("discussion.text", _("Write a post"), 4 if is_primary else 2)
+        self.text = create_editor(
+            "discussion.text", _("Write a post"), STUDENT_EDITOR_LINES if is_primary else 2
+        )
         self._autosave = TextAutosave(self.text, page.context)
         self._excess = label("", "small", tone="danger")
         self._send = button(
@@ -260,8 +263,7 @@ class DiscussionPanel(QWidget):
         can_manage = topic.is_instructor and not topic.is_archived
         relabel(self._lock, _("Unlock") if topic.is_locked else _("Lock"))
         self._lock.setVisible(can_manage)
-        is_unrevealed = topic.holds_posts and topic.content.topic_mode is TopicMode.HIDDEN_UNTIL_REVEALED
-        self._reveal.setVisible(can_manage and is_unrevealed)
+        self._reveal.setVisible(can_manage and topic.awaits_reveal)
         waiting = sum(map(discussion.can_approve, discussion.posts))
         relabel(self._approve, _("Approve all on this page ({count}) ...").format(count=waiting))
         self._approve.setVisible(waiting > 1)
@@ -292,6 +294,29 @@ class DiscussionPanel(QWidget):
     def _toggle_lock(self) -> None:
         assert self.discussion is not None
         self.topic_actions.set_locked(not self.discussion.topic.is_locked)
+
+
+class TopicPreview(QWidget):
+    """What a student who has yet to post sees of a topic, without their classmates' posts."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._mode = label("", "muted", wrap=True)
+        self._obstacle = Banner()
+        editor = create_editor("discussion.text", _("Write a post"), STUDENT_EDITOR_LINES)
+        send = button(_("&Post"), "discussion.send", kind="primary", icon_name="send")
+        self._composer = Card(editor, hbox(None, send), gap=6, padding=12)
+        self._composer.setEnabled(False)
+        note = label(_("The posts that the student can read are listed here."), "muted", wrap=True)
+        self.setLayout(vbox(self._mode, self._obstacle, self._composer, note, gap=10))
+
+    async def load(self, session: Session, assignment: int) -> None:
+        """Show the topic's mode, and whether it is open to a student without an extension."""
+        topic = api.require_found(await session.query(get_topic, assignment, session.person.number))
+        obstacle = api.describe_dates(session, topic, None, await session.now_ms())
+        self._mode.setText(api.describe_mode(topic))
+        self._obstacle.set_message(obstacle)
+        self._composer.setVisible(not obstacle)
 
 
 class DiscussionTab(Page):

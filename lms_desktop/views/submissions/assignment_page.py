@@ -47,7 +47,7 @@ from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
-from lms_desktop.views.discussions.panel import DiscussionPanel
+from lms_desktop.views.discussions.panel import DiscussionPanel, TopicPreview
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
@@ -374,8 +374,16 @@ class AssignmentPage(Page):
 class AssignmentPreviewPage(AssignmentPage):
     """Shows instructors and teaching assistants an assignment as students see it."""
 
+    _topic: TopicPreview | None = None
+
     async def load(self) -> None:
-        await self._show(await load_assignment_preview(self.session, assignment=self._assignment))
+        details = await load_assignment_preview(self.session, assignment=self._assignment)
+        await self._show(details)
+        if details.row.content.is_topic:
+            if self._topic is None:
+                self._topic = TopicPreview()
+                self._work.addWidget(self._topic)
+            await self._topic.load(self.session, self._assignment)
         self._notice.set_message(_("Student view. Submitting is turned off."), "accent")
         for widget in (self.submit_panel, self.quiz_panel, self._ask_button):
             widget.setEnabled(False)

@@ -4,17 +4,21 @@ import asyncio
 from collections.abc import Awaitable
 from contextlib import ExitStack
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
 
+from lms_desktop.assessment.code_tests import CaseKind, CodeTest, CodeTestSuite
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.bulk_publishing import post_items
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.copy import copy_course, preview_copy
+from lms_desktop.client.courses.materials import edit_section, get_section
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.staff import set_staff
@@ -31,10 +35,13 @@ from lms_desktop.client.coursework.corrections.parts import OWN_FIELDS, CopyStat
 from lms_desktop.client.coursework.corrections.saving import CopyEdit, save_edit
 from lms_desktop.client.coursework.links import find_linked_courses
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.people import people
+from lms_desktop.client.programming.suites import load_suite, save_suite
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.recovery import restorer
@@ -44,11 +51,13 @@ from lms_desktop.school.courses.assignments import Assignment, SubmissionType, T
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file, sign_in
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.e2e.test_saved_work import Events
+from tests.support.discussions import texts, topic_content
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.quiz_items import ITEMS
@@ -95,6 +104,9 @@ class Teacher:
             await course.edit_assignment(
                 self.session, assignment=record, replaces=state.revision, content=content, paths=paths
             )
+        elif state.item.is_heading:
+            section = await get_section(self.session, course=number, section=record)
+            await edit_section(self.session, section=section, content=content)
         else:
             await course.edit_material(
                 self.session, material=record, replaces=state.revision, content=content, paths=paths
@@ -254,6 +266,80 @@ def test_a_topic_keeps_its_own_mode_when_its_prompt_is_corrected(omar: Teacher) 
         assert (await omar.state(other)).content == replace(
             topic, text="Why?", topic_mode=TopicMode.APPROVE_FIRST
         )
+
+    asyncio.run(scenario())
+
+
+def test_opening_the_copy_of_a_topic_shows_none_of_its_held_posts(
+    omar: Teacher, classroom: Classroom
+) -> None:
+    async def scenario() -> None:
+        staff = omar.session
+        author, classmate = classroom.students
+        await omar.publish(topic_content(staff.zone, topic_mode=TopicMode.APPROVE_FIRST))
+        other = await omar.post("8B")
+        await course.enrol(staff, course=other, students=(author.person.number, classmate.person.number))
+        topic = (await omar.state(other)).item.record
+        await write_post(author, assignment=topic, text="Unread")
+        await omar.correct(omar.home, omar.edit(omar.home, topic_mode=TopicMode.OPEN))
+        await write_post(author, assignment=topic, text="Later")
+        await Rewrapper(staff).run()
+        assert await texts(classmate, topic) == ["Later"]
+
+    asyncio.run(scenario())
+
+
+def test_python_tests_are_corrected_and_hidden_ones_stay_hidden(omar: Teacher, classroom: Classroom) -> None:
+    async def scenario() -> None:
+        staff = omar.session
+        mia = classroom.students[0]
+        lab = Assignment("Lab", "", None, await staff.now_ms() + DAY_MS, staff.zone, 2000)
+        record = await omar.publish(lab)
+        visible = CodeTest(CaseKind.OUTPUT, "One", "1", "2")
+        hidden = CodeTest(CaseKind.OUTPUT, "Two", "2", "4", hidden=True)
+        save = partial(save_suite, staff, content=lab, course=omar.home, assignment=record)
+        await save(CodeTestSuite((visible,)))
+        published = await omar.post("8B")
+        draft = await omar.post("8C", as_draft=True)
+        await course.enrol(staff, course=published, students=(mia.person.number,))
+
+        correction, copies = await omar.offer(omar.home, save(CodeTestSuite((visible, hidden))))
+        assert correction.parts == (ItemPart.RUBRIC, ItemPart.TESTS)
+        await omar.accept(correction, *copies)
+        for number in (published, draft):
+            assert (await omar.state(number)).values == correction.after.values
+        copy = (await omar.state(published)).item.record
+        assert (await load_suite(mia, course=published, assignment=copy)).cases == (visible,)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize(
+    ("content", "fields"),
+    [
+        (Section("Lihgt", "Week 1"), {"title": "Light", "text": "Week 2"}),
+        (Material("Prisms", link="https://example.org/prims"), {"link": "https://example.org/prisms"}),
+        (Assignment("Read", "", None, NO_DUE_DATE, "UTC", 1000), {"submission_type": SubmissionType.NONE}),
+    ],
+    ids=["section", "link", "nothing to submit"],
+)
+def test_other_kinds_of_item_are_corrected(omar: Teacher, content: Any, fields: dict[str, Any]) -> None:
+    async def scenario() -> None:
+        await omar.publish(content)
+        copies = [await omar.post("8B"), await omar.post("8C", as_draft=True)]
+        await omar.correct(omar.home, omar.edit(omar.home, **fields))
+        assert [(await omar.state(number)).content for number in copies] == [replace(content, **fields)] * 2
+
+    asyncio.run(scenario())
+
+
+def test_under_rules_version_1_posting_works_and_links_nothing(omar: Teacher) -> None:
+    async def scenario() -> None:
+        await omar.publish(PAGE)
+        with patch.object(omar.session, "rules_version", 1):
+            other = await omar.post("8B")
+            assert (await omar.state(other)).content == PAGE
+            assert await load_linked_item(omar.session, omar.home, ITEM) is None
 
     asyncio.run(scenario())
 

@@ -355,22 +355,24 @@ async def test_without_a_quorum_a_post_waits_and_a_rejected_one_returns_its_text
     staff = lab.instructor
     (student,) = lab.students
     *others, own = lab.school.nodes
-    locked, still_open = [await start_topic(lab) for _ in range(2)]
+    muted, locked, still_open = [await start_topic(lab) for _ in range(3)]
     await eventually(lambda: student.query(get_topic, still_open, student.person.number))
     first = await post(student, still_open, "Draft")
     own.stop()
     await moderation.set_locked(staff, assignment=locked, locked=True)
+    await moderation.set_muted(staff, assignment=muted, student=student.person.number, muted=True)
     for node in others:
         node.stop()
     await own.restart()
     for build in (
-        await prepare_post(student, TopicPost, locked, None, "Too late"),
+        await prepare_post(student, TopicPost, muted, None, "Too late"),
+        await prepare_post(student, TopicPost, locked, None, "Homework"),
         await prepare_post(student, TopicPostEdit, still_open, first, "In time"),
     ):
         assert (await student.send(build, label="Post", wait_s=0)).is_pending
     discussion = await load_discussion(student, assignment=still_open)
     assert discussion.editable_text(discussion.posts[0]) == "In time"
-    (waiting,) = (await load_discussion(student, assignment=locked)).unsent
+    (waiting,) = (await load_discussion(student, assignment=muted)).unsent
     assert (waiting.text, waiting.rejection) == ("Too late", "")
 
     await asyncio.gather(*(node.restart() for node in others))
@@ -380,10 +382,14 @@ async def test_without_a_quorum_a_post_waits_and_a_rejected_one_returns_its_text
         return await texts(elsewhere, still_open) == ["In time"]
 
     await eventually(has_synced)
-    (rejected,) = (await load_discussion(elsewhere, assignment=locked)).unsent
-    assert (rejected.text, rejected.rejection) == ("Too late", Outcome.TOPIC_LOCKED.message)
+    (rejected,) = (await load_discussion(elsewhere, assignment=muted)).unsent
+    assert (rejected.text, rejected.rejection) == ("Too late", Outcome.MUTED.message)
     await clear_notice(elsewhere, rejected.record)
-    assert (await load_discussion(elsewhere, assignment=locked)).unsent == ()
+    assert (await load_discussion(elsewhere, assignment=muted)).unsent == ()
+
+    await eventually(lambda: texts(staff, locked))
+    review = await load_discussion(staff, assignment=locked)
+    assert [(each.text, review.can_approve(each)) for each in review.posts] == [("Homework", True)]
 
 
 @async_test

@@ -347,7 +347,7 @@ class Story:
         discussion = await topics.load_discussion(self.mia, assignment=topic)
         await topics.mark_replies_read(self.mia, discussion)
         await topics.report_post(self.mia, discussion.posts[1].row)
-        await moderation.dismiss_reports(staff, assignment=topic, post=reply)
+        await moderation.dismiss_reports(staff, assignment=topic, version=reply)
         await moderation.set_hidden(staff, assignment=topic, posts=[reply], hidden=True)
         await moderation.set_muted(staff, assignment=topic, student=self.yusuf.person.number, muted=True)
 

@@ -6,13 +6,14 @@ import pytest
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.discussions import topics
+from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.discussions.topics import prepare_post
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.school.courses.assignments import TopicMode
 from lms_desktop.school.discussions.keys import list_topic_keys
 from lms_desktop.school.discussions.listing import POSTS_PER_PAGE
+from lms_desktop.school.discussions.moderation import TopicPostReport
 from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.views.discussions.panel import DiscussionPanel
 from lms_desktop.views.discussions.post_text import PostText
@@ -170,6 +171,34 @@ def test_posts_are_revealed_edited_and_locked(omar: Actor, mia: Actor) -> None:
 
     omar.press(f"discussion.post.{post}.student")
     omar.wait_until(lambda: omar.page.objectName() == "page.student_page")
+
+
+def test_view_as_student_shows_the_mode_and_the_lock_but_no_held_post(omar: Actor, mia: Actor) -> None:
+    topic = publish(omar, topic_mode=TopicMode.APPROVE_FIRST)
+    write(mia, topic, "Held")
+    open_topic(omar, Route("coursework", topic))
+    omar.press("coursework.preview")
+    omar.wait_for_text("once staff have approved it")
+    omar.wait_for_text("Student view")
+    assert omar.find("discussion.text").isVisible()
+    assert not omar.find("discussion.text").isEnabled()
+    assert omar.page.findChildren(PostText) == []
+    omar.window.grab().save("/tmp/s71-break1/preview.png")
+    omar.run(moderation.set_locked(omar.window.session, assignment=topic, locked=True))
+    omar.wait_for_text("This discussion is locked")
+
+
+def test_staff_are_told_that_a_reported_post_was_edited(omar: Actor, mia: Actor, open_app) -> None:
+    topic = publish(omar)
+    post = write(mia, topic, "Rude")
+    yusuf = open_app("A").sign_in("yusuf")
+    yusuf.run(yusuf.window.session.send(TopicPostReport(topic, post), label="Report"))
+    mia.run(topics.edit_post(mia.window.session, assignment=topic, post=post, text="Polite"))
+    follow(omar, InboxKind.REPORTED_POSTS)
+    omar.wait_for_text("An earlier version was reported")
+    omar.window.grab().save("/tmp/s71-break1/report.png")
+    omar.press(f"discussion.post.{post}.dismiss")
+    omar.wait_for_text("No posts are reported or waiting")
 
 
 def test_a_flood_is_paged_moves_nothing_and_is_removed_in_one_step(omar: Actor, mia: Actor) -> None:
