@@ -1,5 +1,6 @@
 """Messages that staff start: choosing the students, and sending each of them a thread of their own."""
 
+import hashlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -63,12 +64,13 @@ class SendReport:
 class _LastMessage(Record):
     """The user's last message in a course, with the client session of each student's command.
 
-    It is saved before any command is queued, so a retry can look the commands up.
+    It is saved before any command is queued, so a retry can look the commands up. It has only the SHA-256
+    `digest` of the text, because an erasure does not reach this computer's autosaves.
     """
 
     SINCE = 2
 
-    text: str
+    digest: bytes
     assignment: int | None
     client_sessions: tuple[tuple[int, bytes], ...] = ()
     finished_ms: int | None = None
@@ -159,7 +161,9 @@ async def message_students(
     await session.require_supported(StaffThreadCreate)
     await session.wait_for_keys()
     autosave_name = f"last-message/{course}"
-    message = await _resume(session, autosave_name, _LastMessage(text.strip(), assignment))
+    text = text.strip()
+    digest = hashlib.sha256(text.encode()).digest()
+    message = await _resume(session, autosave_name, _LastMessage(digest, assignment))
     unsent = await _plan_commands(session, message, students)
     client_sessions = dict(message.client_sessions)
     client_sessions.update((student, command_id.client_session) for student, command_id in unsent.items())
@@ -170,7 +174,10 @@ async def message_students(
     writes = []
     for student, command_id in unsent.items():
         name = names.get(student, "")
-        writes.append((name, await _queue_thread(session, command_id, course, message, student, name)))
+        command = await _build_thread(session, command_id, course, assignment, student, text)
+        envelope = session.sign(session.keys, command_id, command)
+        item = await session.enqueue(envelope, None, _("Message to {name}").format(name=name))
+        writes.append((name, WriteResult(item, command_id.reference)))
         on_progress(repeated + len(writes))
     result = await wait_for_all(session, writes)
     await session.local_autosaves.save(autosave_name, replace(message, finished_ms=await session.now_ms()))
@@ -180,7 +187,7 @@ async def message_students(
 async def _resume(session: Session, autosave_name: str, message: _LastMessage) -> _LastMessage:
     """Return the saved state of an earlier attempt to send `message`, or `message` if there was none."""
     last = await session.local_autosaves.load(autosave_name, _LastMessage)
-    if last is None or (last.text, last.assignment) != (message.text, message.assignment):
+    if last is None or (last.digest, last.assignment) != (message.digest, message.assignment):
         return message
     if last.finished_ms is not None and await session.now_ms() > last.finished_ms + REPEAT_WINDOW_MS:
         return message
@@ -211,16 +218,13 @@ async def _plan_commands(
     return planned
 
 
-async def _queue_thread(
-    session: Session, command_id: CommandRef, course: int, message: _LastMessage, student: int, name: str
-) -> WriteResult:
+async def _build_thread(
+    session: Session, command_id: CommandRef, course: int, assignment: int | None, student: int, text: str
+) -> StaffThreadCreate:
     content = encrypt_item(
-        QuestionContent(message.text, ()),
-        command_id.context(QUESTION, course, message.assignment or 0),
+        QuestionContent(text, ()),
+        command_id.context(QUESTION, course, assignment or 0),
         staff=await session.decryptor.staff_recipient(course, student),
         student=await session.decryptor.student_recipient(student),
     )
-    command = StaffThreadCreate(course, message.assignment, student, content)
-    envelope = session.sign(session.keys, command_id, command)
-    item = await session.enqueue(envelope, None, _("Message to {name}").format(name=name))
-    return WriteResult(item, command_id.reference)
+    return StaffThreadCreate(course, assignment, student, content)

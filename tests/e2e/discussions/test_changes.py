@@ -8,12 +8,13 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.client.audit.erasure import erase, find_personal_content
-from lms_desktop.client.courses import course
+from lms_desktop.client.courses import course, drafts
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.discussions import moderation
 from lms_desktop.client.discussions.keys import TopicKeyring
 from lms_desktop.client.discussions.topics import load_discussion, report_post
 from lms_desktop.client.encryption import encrypt_item
+from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import CommandRef, Session
@@ -24,11 +25,11 @@ from lms_desktop.school.discussions.listing import PostFilter, list_topics_to_sh
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent
 from lms_desktop.school.encrypted_items import ItemPlaintext, WrappedKey
 from lms_desktop.trust.item_encryption import generate_item_key
-from tests.e2e.discussions.test_discussions import post, start_topic
+from tests.e2e.discussions.test_discussions import post, reset_passphrase, start_topic
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.support.async_tests import async_test
-from tests.support.discussions import add_topic, crack_posts, texts
+from tests.support.discussions import add_topic, crack_posts, texts, topic_content
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 
@@ -129,6 +130,42 @@ async def test_a_reveal_does_not_share_the_post_of_a_student_who_is_not_selected
     assert await crack_posts(classroom, selected) == set()
 
 
+@async_test
+async def test_a_topic_is_published_again_and_stays_readable_in_an_archived_course(
+    classroom: Classroom,
+) -> None:
+    staff = classroom.instructor
+    author, classmate = classroom.students
+    content = topic_content(staff.zone)
+    await drafts.unpublish(
+        staff, course=classroom.course, item_id=await start_topic(classroom), content=content
+    )
+    (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+    topic = (await drafts.publish(staff, course=classroom.course, content=content, draft=draft)).record_id
+    await post(author, topic, "First")
+    await course.archive_course(staff, course=classroom.course)
+    classmate = await reset_passphrase(classroom, classmate, classroom.admin)
+    await Rewrapper(staff).run()
+    assert await texts(classmate, topic) == ["First"]
+    await assert_sharing_is_idle(staff)
+
+
+@async_test
+async def test_the_class_goes_on_while_its_only_teacher_waits_for_the_course_key(
+    classroom: Classroom,
+) -> None:
+    author, classmate = classroom.students
+    topic = await start_topic(classroom, TopicMode.HIDDEN_UNTIL_REVEALED)
+    await post(author, topic, "Held")
+    staff = await reset_passphrase(classroom, classroom.instructor, classroom.admin)
+    with pytest.raises(CannotDecryptError):
+        await moderation.reveal_posts(staff, assignment=topic)
+    assert len(await staff.query(list_topic_keys, topic, staff.person.number)) == 1
+    await assert_sharing_is_idle(staff)
+    await post(author, topic, "Later")
+    assert await texts(classmate, topic) == ["Later"]
+
+
 @pytest.mark.slow
 @async_test
 async def test_a_post_that_was_hidden_offline_is_not_revealed(lab: Classroom) -> None:
@@ -172,10 +209,11 @@ async def test_lost_posts_are_restored_for_approval_after_their_topic_was_locked
         await moderation.set_locked(classroom.instructor, assignment=topic, locked=True)
     for person in (classroom.instructor, author):
         assert await restorer.restore_changes(person, await wait_for_lost_changes(person, 1)) == {}
-    await Rewrapper(classroom.instructor).run()
+    staff = await sign_in(classroom.school, classroom.instructor.person.username)
+    await Rewrapper(staff).run()
     assert await crack_posts(classroom, classmate) == set()
-    (late,) = (await load_discussion(classroom.instructor, assignment=topic)).posts
-    await moderation.approve_posts(classroom.instructor, assignment=topic, rows=[late.row])
+    (late,) = (await load_discussion(staff, assignment=topic)).posts
+    await moderation.approve_posts(staff, assignment=topic, rows=[late.row])
     assert await texts(classmate, topic) == ["Homework"]
 
 

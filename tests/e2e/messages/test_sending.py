@@ -104,6 +104,16 @@ def test_interrupted_send_reaches_each_student_once_and_nobody_else(classroom: C
     asyncio.run(run())
 
 
+def test_the_senders_computer_keeps_no_text_that_an_erasure_would_miss(classroom: Classroom) -> None:
+    async def run() -> None:
+        await send(classroom)
+        saved = await classroom.instructor.local_autosaves.load_all("", sending._LastMessage)
+        assert saved
+        assert TEXT not in repr(saved)
+
+    asyncio.run(run())
+
+
 def test_retry_after_a_rejection_reaches_only_that_student(classroom: Classroom) -> None:
     async def run() -> None:
         left = classroom.students[1].person

@@ -183,7 +183,6 @@ def test_view_as_student_shows_the_mode_and_the_lock_but_no_held_post(omar: Acto
     assert omar.find("discussion.text").isVisible()
     assert not omar.find("discussion.text").isEnabled()
     assert omar.page.findChildren(PostText) == []
-    omar.window.grab().save("/tmp/s71-break1/preview.png")
     omar.run(moderation.set_locked(omar.window.session, assignment=topic, locked=True))
     omar.wait_for_text("This discussion is locked")
 
@@ -196,7 +195,6 @@ def test_staff_are_told_that_a_reported_post_was_edited(omar: Actor, mia: Actor,
     mia.run(topics.edit_post(mia.window.session, assignment=topic, post=post, text="Polite"))
     follow(omar, InboxKind.REPORTED_POSTS)
     omar.wait_for_text("An earlier version was reported")
-    omar.window.grab().save("/tmp/s71-break1/report.png")
     omar.press(f"discussion.post.{post}.dismiss")
     omar.wait_for_text("No posts are reported or waiting")
 
