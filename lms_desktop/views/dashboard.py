@@ -257,9 +257,9 @@ class TeachingDashboard(DashboardPage):
         ]
 
     def build_side_cards(self, overview: api.InstructorOverview) -> list[QWidget]:
-        """Return the cards for unanswered questions, students who need attention and unread materials."""
+        """Return the cards for unanswered messages, students who need attention and unread materials."""
         questions = overview.unanswered[:MAX_QUESTIONS]
-        heading = _("Unanswered questions")
+        heading = _("Unanswered messages")
         return [
             *_list_card(
                 "unanswered", heading, questions, self._build_question_row, overview.unanswered_count
@@ -299,6 +299,8 @@ class TeachingDashboard(DashboardPage):
 
     def _build_question_row(self, card: ThreadSummary) -> QWidget:
         text = " ".join(replace_tex(card.text).split()) or card.error
+        if card.is_from_staff:  # The text is not the student's.
+            text = _("Re: {text}").format(text=text)
         age = _("waiting {age}").format(age=card.age) if card.age else _("new")
         row = list_row(
             f"dashboard.question.{card.question}",
@@ -306,7 +308,7 @@ class TeachingDashboard(DashboardPage):
             _subtitle(card.name, card.course_title),
             leading=self.course_icon("question", card.course),
             trailing=(pill(card.age or _("New"), "warning"),),
-            accessible_name=_("Unanswered question from {name}, {age}: {text}").format(
+            accessible_name=_("Unanswered message from {name}, {age}: {text}").format(
                 name=card.name, age=age, text=text
             ),
             wrap=True,
@@ -401,11 +403,9 @@ class StudentDashboard(DashboardPage):
         ]
         if overview.due:  # Below the assignments, they would be out of view.
             side += reviews
-        if overview.progress:
+        if progress := [row for row in overview.progress if row.assignments or row.materials]:
             side.append(
-                Card(
-                    label(_("My progress"), "section"), *map(self._build_progress, overview.progress), gap=14
-                )
+                Card(label(_("My progress"), "section"), *map(self._build_progress, progress), gap=14)
             )
         pending = overview.pending_rewraps
         self.fill_columns(main, side, [Banner(pending_rewrap_text(pending), "warning")] if pending else [])

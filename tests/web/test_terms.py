@@ -1,5 +1,7 @@
 """Term totals on the web page."""
 
+from lms_desktop.client.courses.course import create_course, enrol
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.web.elements import Element
 from lms_desktop.web.screens import grades, shell
 from tests.e2e.gradebook.test_gradebook import paste, release
@@ -18,8 +20,13 @@ def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Cla
         await define_terms(classroom.admin)
         await paste(classroom, "15\t20")
         await release(classroom, classroom.assignment)
+        form = (await create_course(classroom.instructor, Course("Form 8B", "", ""))).record_id
+        students = tuple(student.person.number for student in classroom.students)
+        await enrol(classroom.instructor, course=form, students=students)
         async with phone.tab() as app:
-            assert "Autumn: 75%" in texts(await grades.totals(app))
+            totals = texts(await grades.totals(app))
+            assert "Autumn: 75%" in totals
+            assert "Form 8B" not in totals, "a course without work has no total"
             page = texts(await shell.show(app, route=f"course-grades/{classroom.course}"))
         assert {"Total: Whole year (This year)", "Autumn: 75%", "Spring: –"} <= set(page)
 

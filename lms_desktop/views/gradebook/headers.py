@@ -50,7 +50,8 @@ class NameHeader(QHeaderView):
         super().initStyleOptionForIndex(option, section)
         metrics = QFontMetrics(strong_font(self.font()))
         width = NAME_WIDTH - LINK_WIDTH - 2 * PADDING
-        option.text = metrics.elidedText(option.text, Qt.TextElideMode.ElideMiddle, width)
+        spaced = f"\N{EN SPACE}{option.text}"  # Style sheets have no gap between a header's icon and text.
+        option.text = metrics.elidedText(spaced, Qt.TextElideMode.ElideMiddle, width)
 
     def sizeHint(self) -> QSize:
         return QSize(NAME_WIDTH, ROW_HEIGHT)

@@ -125,11 +125,11 @@ class GradebookPage(Page, PlaceKeeper):
         self._create_actions()
         header = hbox(
             self._period,
-            pill(_("Draft"), "warning"),
-            pill(_("Needs grading"), "accent"),
-            self._status,
             FlowLayout(self._drafts, self._export_menu, self._more, self._term_grades, self._release),
-            stretch=3,
+            stretch=1,
+        )
+        legend = hbox(
+            pill(_("Draft"), "warning"), pill(_("Needs grading"), "accent"), self._status, stretch=2
         )
         grid = vbox(self.table, self._empty)
         self.set_content(
@@ -137,6 +137,7 @@ class GradebookPage(Page, PlaceKeeper):
                 vbox(
                     header,
                     grid,
+                    legend,
                     self._outdated,
                     self._undecided,
                     self._offers,

@@ -48,7 +48,9 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import CellLink, Column, Table
 
 SIDE_WIDTH = 340
-MAX_HEADING_LENGTH = 16
+MIN_HEADING_LENGTH = 16
+HEADINGS_LENGTH = 56
+"""The characters that the subjects' headings share, if that gives each more than the minimum."""
 _STATES = {
     CardState.UNSIGNED: (N_("Not signed"), ""),
     CardState.SIGNED: (N_("Signed"), "accent"),
@@ -189,9 +191,10 @@ class ReportCardsPage(Page):
 
     def _columns(self) -> list[Column[CardLine]]:
         link: CellLink[CardLine] = student_link(self.context, lambda line: (line.student, line.tutee.name))
+        limit = max(MIN_HEADING_LENGTH, HEADINGS_LENGTH // max(len(self._headings), 1))
         subjects: list[Column[CardLine]] = [
             Column(
-                title if len(title) <= MAX_HEADING_LENGTH else f"{title[: MAX_HEADING_LENGTH - 1]}…",
+                title if len(title) <= limit else f"{title[: limit - 1]}…",
                 partial(_cell_text, course),
                 90,
                 tone=partial(_cell_tone, course),

@@ -44,7 +44,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.lists import LazyList, ListCard
 from lms_desktop.views.widgets.theme import course_role
 
-SIDE_WIDTH = 330
+SIDE_WIDTH = 400
 ICON_SIZE = 30
 
 
@@ -194,7 +194,7 @@ class StudentPage(Page):
         )
 
 
-def _build_figures(standing: CourseStanding) -> list[QWidget]:
+def _build_totals(standing: CourseStanding) -> list[QWidget]:
     book = standing.book
     year = format_total(book.scheme, standing.line.percent)
     figures = [_build_figure(_("Year total") if book.terms else _("Course total"), year)]
@@ -205,6 +205,13 @@ def _build_figures(standing: CourseStanding) -> list[QWidget]:
         figures.append(_build_figure(term_name(book.terms, term), format_total(book.scheme, total.percent)))
     if standing.is_current:
         figures.append(_build_figure(_("Missing"), str(len(standing.missing))))
+    return figures
+
+
+def _build_figures(standing: CourseStanding) -> list[QWidget]:
+    """A course without any work, such as a tutor group, has only attendance."""
+    has_work = bool(standing.book.items) or standing.line.percent is not None
+    figures = _build_totals(standing) if has_work else []
     attendance = standing.attendance
     if attendance is not None and (attendance.marked or attendance.unresolved):
         figures.append(_build_figure(_("Attendance"), format_percent(attendance.percent)))

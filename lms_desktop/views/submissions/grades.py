@@ -142,7 +142,7 @@ class GradesPage(Page):
             for total, terms in (
                 (format_total(book.scheme, line.percent), summarize_term_totals(book, line))
                 for line in book.lines
-                if line.percent is not None or line.unreadable or not line.former
+                if line.percent is not None or line.unreadable or (book.items and not line.former)
             )
         ]
         clear_layout(self._totals.body)

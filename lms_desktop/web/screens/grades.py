@@ -83,6 +83,8 @@ async def totals(app: App) -> Element | None:
         href = link("course-grades", course.course)
         colour = course_class(course.course, course.content.colour)
         for line in book.lines:
+            if line.percent is None and not (book.items or line.unreadable):
+                continue
             total = h("strong", format_total(book.scheme, line.percent))
             entries.append(
                 row(book.title, summarize_term_totals(book, line), href, "grades", total, colour=colour)

@@ -14,8 +14,11 @@ from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades
+from lms_desktop.client.messages.sending import message_students
+from lms_desktop.client.messages.threads import list_own_threads, post_reply
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.students.student_page import StudentPage
@@ -54,6 +57,33 @@ def click_name(table: Any, offset: int) -> None:
     cell = table.visualRect(table.currentIndex().siblingAtColumn(0))
     position = QPoint(cell.left() + offset, cell.center().y())
     QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=position)
+
+
+def test_a_course_without_work_has_no_totals_or_progress(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    staff = omar.window.session
+    student = next(line.student for line in first_book(omar).lines if line.username == "mia")
+    form = omar.run(courses.create_course(staff, Course("Form 8B", "", ""))).record_id
+    omar.run(courses.enrol(staff, course=form, students=(student,)))
+    mia = open_app("A").sign_in("mia")
+    mia.wait_for_text("My progress")
+    assert "Form 8B" not in mia.visible_text()
+    go(mia, Route("grades"))
+    mia.wait_for_text("Course totals")
+    assert "Form 8B" not in mia.visible_text()
+    go(omar, Route("student_page", student))
+    omar.wait_for_text("Course total")
+    assert omar.visible_text().count("Course total") == len(omar.run(courses.list_courses(staff))) - 1
+
+
+def test_the_dashboard_does_not_attribute_a_staff_message_to_the_student(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    mia = omar.run(open_session(omar.school, "mia"))
+    course = first_book(omar).course.course
+    omar.run(message_students(omar.window.session, course=course, students=[mia.person.number], text="Well?"))
+    thread = omar.run(list_own_threads(mia))[0]
+    omar.run(post_reply(mia, question=thread.question, text="Tomorrow."))
+    omar.wait_for_text("Re: Well?")
 
 
 def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
