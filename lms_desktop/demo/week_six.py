@@ -1,4 +1,4 @@
-"""The windowed demo's school: one class in the sixth week of term."""
+"""The windowed demo's school: one class in the sixth week of its courses."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -11,14 +11,32 @@ from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.report_cards.tutor_groups import set_tutor_group
 from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.clock import PastClock
-from lms_desktop.demo.content import algorithms, biology, messages, reading
+from lms_desktop.demo.content import (
+    algorithms,
+    attendance,
+    biology,
+    discussions,
+    messages,
+    posting,
+    reading,
+    report_cards,
+)
 from lms_desktop.demo.content.homework import check_sample_files
 from lms_desktop.demo.content.lab_group import ASSISTANT
 from lms_desktop.demo.content.people import CLASS, CLASS_TITLE, NEWCOMER, PASSPHRASE
-from lms_desktop.demo.content.term import Classroom, PastSession, Term, school_time, week_start
+from lms_desktop.demo.content.terms import define_terms
+from lms_desktop.demo.content.timeline import (
+    DAYS_PER_WEEK,
+    Classroom,
+    PastSession,
+    Timeline,
+    school_time,
+    week_start,
+)
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.school import INSTRUCTOR, NODE_NAMES, DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
@@ -26,7 +44,7 @@ from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
 
 _WINDOWS_OPEN_DAY: Final = week_start(5)
-"""Signing in takes about as long as the rest of the term. An earlier window would reload for every lesson."""
+"""Signing in takes about as long as the remaining days. An earlier window would reload for every lesson."""
 
 
 class WeekSixSchool(DemoSchool):
@@ -41,7 +59,7 @@ class WeekSixSchool(DemoSchool):
         super().__init__(folder, names, timeouts=timeouts)
         first = self.nodes[0]
         clock_file = first.folder / "clock"
-        self._clock = PastClock(clock_file, Term.start_ms())
+        self._clock = PastClock(clock_file, Timeline.start_ms())
         self._ordinary_command = first.command
         first.command = tuple(subprocess_command("demo-node", str(clock_file)))
 
@@ -61,30 +79,43 @@ class WeekSixSchool(DemoSchool):
         await messages.ask_tutor_questions(self._classroom)
 
     async def _seed_past(self, on_progress: Callable[[str], None]) -> tuple[Session, Classroom]:
-        """Play the term until today. Return the administrator's session and the class's main course."""
+        """Play the timeline until today. Return the administrator's session and the class's main course."""
         try:
             on_progress(_("Creating the school on computer A"))
             administrator, files = await asyncio.gather(self.create(), check_sample_files())
             on_progress(_("Adding people"))
             instructor, *students = await self._add_accounts(administrator, (INSTRUCTOR, *CLASS))
-            course = await self._create_class(administrator, instructor, students)
+            course, tutor_group = await self._create_class(administrator, instructor, students)
             by_username = {student.person.username: student for student in students}
             classroom = Classroom(course, instructor, by_username, files)
             on_progress(_("Adding six weeks of work"))
-            term = Term(self._clock)
-            algorithms.schedule(term, classroom)
-            messages.schedule(term, classroom)
-            reading.schedule(term, classroom)
-            (assistant,) = await self._add_accounts(administrator, (ASSISTANT,))
-            assistant.sign_out()
-            biology.schedule(term, await self._create_elective(classroom), assistant.person.number)
-            term.at(school_time(_WINDOWS_OPEN_DAY, "08:00"), self._allow_windows)
-            await term.play()
+            form = Classroom(tutor_group, instructor, by_username, files)
+            timeline = await self._plan_lessons(administrator, classroom, form)
+            await timeline.play()
         finally:
             self._clock.catch_up()
             self.nodes[0].command = self._ordinary_command
         await people.add_person(administrator, person=NEWCOMER)
         return administrator, classroom
+
+    async def _plan_lessons(self, administrator: Session, main: Classroom, form: Classroom) -> Timeline:
+        first_term, _second = await define_terms(administrator)
+        (assistant,) = await self._add_accounts(administrator, (ASSISTANT,))
+        assistant.sign_out()
+        elective = await self._create_elective(main)
+        timeline = Timeline(self._clock)
+        algorithms.schedule(timeline, main)
+        biology.schedule(timeline, elective, assistant.person.number)
+        posting.schedule(timeline, main, elective)
+        messages.schedule(timeline, main)
+        reading.schedule(timeline, main)
+        discussions.schedule_debate(timeline, elective)
+        discussions.schedule_examples(timeline, main)
+        attendance.schedule(timeline, main, range(week_start(1), 0), "08:20")
+        attendance.schedule(timeline, form, range(week_start(1), 0, DAYS_PER_WEEK), "08:02")
+        report_cards.schedule(timeline, first_term, algorithms=main, biology=elective, form=form)
+        timeline.at(school_time(_WINDOWS_OPEN_DAY, "08:00"), self._allow_windows)
+        return timeline
 
     async def _allow_windows(self) -> None:
         self.has_courses = True
@@ -109,13 +140,15 @@ class WeekSixSchool(DemoSchool):
 
     async def _create_class(
         self, administrator: Session, instructor: Session, students: Sequence[Session]
-    ) -> int:
-        """Enrol the students in the main course as a class, and return the course's ID."""
+    ) -> tuple[int, int]:
+        """Enrol the students as a class, and return the IDs of the main course and the tutor group."""
         members = [student.person.number for student in students]
         cohort = await cohorts.save_cohort(administrator, title=CLASS_TITLE, added=members)
         course = (await create_course(instructor, algorithms.COURSE)).record_id
         await cohorts.link_cohort(instructor, course=course, cohort=cohort)
-        return course
+        tutor_group = (await create_course(instructor, report_cards.TUTOR_GROUP)).record_id
+        await set_tutor_group(administrator, cohort=cohort, course=tutor_group)
+        return course, tutor_group
 
     async def _create_elective(self, main: Classroom) -> Classroom:
         students = {username: main.students[username] for username in biology.STUDENTS}

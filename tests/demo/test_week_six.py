@@ -14,22 +14,37 @@ import psutil
 import pytest
 
 from lms_desktop.cli.demo_node import EXIT_REFUSED
+from lms_desktop.client.attendance.register import load_register, school_today
 from lms_desktop.client.courses.course import list_courses, load_course_details
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.client.coursework.links import find_linked_courses
+from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.people.people import filter_never_signed_in, list_accounts
+from lms_desktop.client.records import read_blob
+from lms_desktop.client.report_cards.class_cards import CardState, load_card_sheet
+from lms_desktop.client.report_cards.figures import term_to_report
+from lms_desktop.client.report_cards.issuing import IssueState, load_term_sheet
+from lms_desktop.client.report_cards.own_cards import load_own_cards
+from lms_desktop.client.report_cards.wording import subject_grade
 from lms_desktop.client.session import Session
+from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.clock import PastClock, read_clock
 from lms_desktop.demo.cluster import find_leader
-from lms_desktop.demo.content import algorithms, answers, halving
+from lms_desktop.demo.content import algorithms, answers, biology, discussions, halving, posting, report_cards
 from lms_desktop.demo.content.people import CLASS, PASSPHRASE
-from lms_desktop.demo.content.term import Term, school_time
+from lms_desktop.demo.content.timeline import Timeline, school_date, school_time
 from lms_desktop.demo.school import ZONE
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.protocol.local import GetClusterTime
+from lms_desktop.school.courses.assignments import SubmissionType
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY, MINUTE, to_local
 from lms_desktop.school.submissions.submission_status import list_student_statuses
 from lms_desktop.school.tutor.tutor import list_author_exchanges
@@ -120,7 +135,13 @@ def test_cancelled_seeding_leaves_the_node_in_the_present(school: WeekSixSchool)
 def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(school: WeekSixSchool) -> None:
     async def scenario() -> None:
         await school.seed(lambda _stage: None)
-        await check_instructor(await open_session(school, "omar"))
+        omar = await open_session(school, "omar")
+        await check_instructor(omar)
+        await check_homework(omar)
+        await check_attendance_and_attention(omar)
+        await check_staff_messages(omar)
+        await check_plan_items(omar)
+        await check_reports(omar)
         await check_student(await open_session(school, "mia"))
         await check_administrator(await open_session(school, "ines"))
         check_loopback_only()
@@ -139,7 +160,7 @@ def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_path: 
         await school.seed(lambda _stage: None)
         await school.ask_sample_questions()
         yusuf = await open_session(school, "yusuf")
-        course = next(row.course for row in await list_courses(yusuf) if row.content == algorithms.COURSE)
+        course = await find_course(yusuf, algorithms.COURSE)
         await eventually(
             lambda: yusuf.query(list_author_exchanges, yusuf.person.number, course, 0), "the conversation"
         )
@@ -150,8 +171,12 @@ def test_students_have_asked_the_tutor_and_a_power_cut_only_ends_that(tmp_path: 
         asyncio.run(scenario(school))
 
 
+async def find_course(session: Session, content: Course) -> int:
+    return next(row.course for row in await list_courses(session) if row.content == content)
+
+
 async def check_instructor(omar: Session) -> None:
-    course = next(row.course for row in await list_courses(omar) if row.content == algorithms.COURSE)
+    course = await find_course(omar, algorithms.COURSE)
     details = await load_course_details(omar, course=course)
     assert len(details.sections) == 6
     book = await load_gradebook(omar, course=course)
@@ -162,6 +187,10 @@ async def check_instructor(omar: Session) -> None:
         if any(cell.record for cell in column)
     ]
     assert len(graded) >= 8
+
+
+async def check_homework(omar: Session) -> None:
+    details = await load_course_details(omar, course=await find_course(omar, algorithms.COURSE))
     lists = {
         row.content.title: await load_grading_list(omar, assignment=row.assignment)
         for row in details.assignments
@@ -172,7 +201,7 @@ async def check_instructor(omar: Session) -> None:
         assert {row.username for row in rows if row.exempt} == set(homework.exempt)
         assert {row.username for row in rows if not row.versions} == {*homework.missing, *homework.exempt}
         for version in (version for row in rows for version in row.versions):
-            assert Term.start_ms() < version.timestamp < school_time(-1, "23:59")
+            assert Timeline.start_ms() < version.timestamp < school_time(-1, "23:59")
             assert abs(version.timestamp - version.queued_at) < 2 * MINUTE
     halves = lists[algorithms.HALVES.title]
     assert halves.rubric is not None
@@ -183,7 +212,71 @@ async def check_instructor(omar: Session) -> None:
     ]
     assert len(scores) == 24
     assert len(set(scores)) > 3
-    assert Counter(item.kind for item in await load_inbox(omar)) == {InboxKind.QUESTION: 2, InboxKind.LATE: 2}
+    assert Counter(item.kind for item in await load_inbox(omar)) == {
+        InboxKind.QUESTION: 3,
+        InboxKind.LATE: 2,
+        InboxKind.WAITING_POSTS: 1,
+        InboxKind.REPORTED_POSTS: 1,
+    }
+
+
+async def check_attendance_and_attention(omar: Session) -> None:
+    register = await load_register(omar, course=await find_course(omar, algorithms.COURSE))
+    assert [lesson.key.day for lesson in register.lessons] == [school_date(day) for day in range(-27, 0)]
+    assert {summary.marked for summary in register.summaries().values()} == {27}
+    report = await AttentionTracker(omar).update()
+    concerns = {student.name: student.courses[0].concerns for student in report.students}
+    reasons = {name: (each.overdue, each.absent, bool(each.fall)) for name, each in concerns.items()}
+    assert reasons == {
+        "Emil Johansen": (1, 4, False),
+        "Anders Solberg": (0, 3, False),
+        "Wei Zhang": (0, 0, True),
+        "Sofia Rossi": (1, 0, False),
+        "Daniel Tesfaye": (1, 0, False),
+        "Sander Vik": (1, 0, False),
+    }
+
+
+async def check_staff_messages(omar: Session) -> None:
+    threads = [row for row in await list_course_threads(omar) if row.is_from_staff]
+    assert {(row.name, row.assignment_title, row.posts) for row in threads} == {
+        ("Mia Larsen", "", 2),
+        ("Emil Johansen", "", 1),
+        ("Emil Johansen", algorithms.HALVES.title, 0),
+        ("Sander Vik", algorithms.HALVES.title, 0),
+    }
+
+
+async def check_plan_items(omar: Session) -> None:
+    main = await find_course(omar, algorithms.COURSE)
+    elective = await find_course(omar, biology.COURSE)
+    assignments = {
+        row.content.title: row
+        for course in (main, elective)
+        for row in (await load_course_details(omar, course=course)).assignments
+    }
+    assert assignments[algorithms.READING].content.submission_type is SubmissionType.NONE
+    debate = assignments[discussions.DEBATE].assignment
+    posts = (await load_discussion(omar, assignment=debate)).posts
+    assert Counter(post.row.parent is None for post in posts if post.text) == {True: 3, False: 6}
+    rows = (await load_grading_list(omar, assignment=debate)).rows
+    assert [row.username for row in rows if not row.released_grade] == ["sofia"]
+    (page,) = (item for item in (await load_plan(omar, main)).items if item.title == posting.PAGE.title)
+    assert await find_linked_courses(omar, main, page.plan_id) == {elective}
+
+
+async def check_reports(omar: Session) -> None:
+    first, second = await load_terms(omar)
+    assert first.last_day < second.first_day < await school_today(omar) < second.last_day
+    assert term_to_report([first, second], real_ms(), ZONE) == first
+    for content in (algorithms.COURSE, biology.COURSE):
+        book = await load_gradebook(omar, course=await find_course(omar, content))
+        assert not book.items_without_term
+    issued = await load_term_sheet(omar, course=await find_course(omar, algorithms.COURSE), term=first)
+    assert Counter(map(issued.state, issued.lines)) == {IssueState.ISSUED: 23, IssueState.OUT_OF_DATE: 2}
+    cards = await load_card_sheet(omar, course=await find_course(omar, report_cards.TUTOR_GROUP), term=first)
+    assert Counter(map(cards.state, cards.lines)) == {CardState.RELEASED: 4, CardState.UNSIGNED: 21}
+    assert {line.tutee.username for line in cards.lines if line.missing} == {"yusuf", "sofia"}
 
 
 async def check_student(mia: Session) -> None:
@@ -191,7 +284,17 @@ async def check_student(mia: Session) -> None:
     open_work = {row.title for row in statuses if row.is_outstanding and row.due > real_ms()}
     assert open_work >= {"Sorting by Hand", algorithms.SORTING_QUIZ}
     assert [row.title for row in statuses if row.has_unread_grade] == [algorithms.HALVES.title]
-    assert len(await load_inbox(mia)) <= 6
+    inbox = Counter(item.kind for item in await load_inbox(mia))
+    assert inbox.pop(InboxKind.REPORT_CARD) == 1
+    assert inbox.total() <= 6
+    (topic,) = (row for row in statuses if row.title == discussions.EXAMPLES)
+    posts = (await load_discussion(mia, assignment=topic.assignment)).posts
+    assert [bool(post.text) for post in posts] == [True] * 4
+    (own,) = await load_own_cards(mia)
+    card = own.require_content()
+    assert [subject_grade(subject)[-3:] for subject in card.text.subjects] == ["(A)", "(B)"]
+    assert all(subject.comment for subject in card.text.subjects)
+    assert (await read_blob(mia, card.blob)).startswith(b"%PDF")
 
 
 async def check_administrator(ines: Session) -> None:

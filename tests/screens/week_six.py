@@ -15,12 +15,17 @@ from pathlib import Path
 
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.courses.course import list_courses, load_course_details
-from lms_desktop.demo.content import algorithms
+from lms_desktop.client.courses.terms import load_terms
+from lms_desktop.demo.content import algorithms, biology, discussions, report_cards
+from lms_desktop.demo.content.timeline import school_date
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.views.coursework.page import CourseworkPage
+from lms_desktop.views.gradebook.terms import PeriodSelector
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.student_links import student_route
 from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.offscreen import SIZE
 from lms_desktop.views.shell.window import AppWindow
@@ -43,16 +48,18 @@ async def signed_in(school: DemoSchool, username: str) -> AsyncIterator[AppWindo
         window.close()
 
 
-async def find_ids(window: AppWindow) -> tuple[int, dict[str, int]]:
-    """Return the ID of the main course, and those of its assignments by title."""
+async def find_ids(window: AppWindow, title: str = TITLE) -> tuple[int, dict[str, int]]:
+    """Return the ID of a course, and those of its assignments by title."""
     assert window.session is not None
-    course = next(row.course for row in await list_courses(window.session) if row.content.title == TITLE)
+    course = next(row.course for row in await list_courses(window.session) if row.content.title == title)
     details = await load_course_details(window.session, course=course)
     return course, {row.content.title: row.assignment for row in details.assignments}
 
 
 async def capture_student(camera: Camera, window: AppWindow) -> None:
     course, assignments = await find_ids(window)
+    assert window.session is not None
+    term, _second = await load_terms(window.session)
     camera.capture("student-dashboard", window)
     for name, route in {
         "plan-student": Route("course", course),
@@ -63,6 +70,9 @@ async def capture_student(camera: Camera, window: AppWindow) -> None:
         "submissions": Route("my_submissions"),
         "calendar": Route("calendar"),
         "messages": Route("questions"),
+        "reading": Route("assignment", assignments[algorithms.READING], TITLE),
+        "discussion-student": Route("assignment", assignments[discussions.EXAMPLES], TITLE),
+        "report-card": Route("report_card", term.id, "Report card"),
     }.items():
         await camera.capture_page(name, window, route)
 
@@ -91,6 +101,45 @@ async def capture_instructor(camera: Camera, window: AppWindow) -> None:
     page.tabs.setCurrentIndex(1)
     await wait_for_render(window)
     camera.capture("quiz-analysis", window)
+    await capture_running_a_class(camera, window)
+    await capture_reporting(camera, window)
+
+
+async def capture_running_a_class(camera: Camera, window: AppWindow) -> None:
+    course, assignments = await find_ids(window)
+    _biology, biology_assignments = await find_ids(window, biology.COURSE.title)
+    debate = biology_assignments[discussions.DEBATE]
+    assert window.session is not None
+    details = await load_course_details(window.session, course=course)
+    members = {member.username: member for member in details.members}
+    for name, route in {
+        "needs-attention": Route("attention", 0, "Needs attention"),
+        "student-page": student_route(members["emil"].person, members["emil"].name),
+        "attendance": Route("attendance", course, TITLE),
+        "attendance-today": Route("lesson", course, TITLE),
+        "attendance-lesson": Route("lesson", course, TITLE, LessonKey(school_date(-2))),
+        "discussion-staff": Route("coursework", assignments[discussions.EXAMPLES], TITLE),
+        "discussion-review": Route("review_posts", assignments[discussions.EXAMPLES], TITLE),
+        "discussion-debate": Route("coursework", debate, biology.COURSE.title),
+        "discussion-grading": Route("grading", debate, biology.COURSE.title, members["kofi"].person),
+    }.items():
+        await camera.capture_page(name, window, route)
+
+
+async def capture_reporting(camera: Camera, window: AppWindow) -> None:
+    course, _assignments = await find_ids(window)
+    form, _assignments = await find_ids(window, report_cards.TUTOR_GROUP.title)
+    await camera.capture_page("term-grades", window, Route("term_grades", course, TITLE))
+    await camera.capture_page(
+        "report-cards", window, Route("report_cards", form, report_cards.TUTOR_GROUP.title)
+    )
+    assert window.shell is not None
+    window.shell.navigate(Route("gradebook", course, TITLE))
+    await wait_for_render(window)
+    (period,) = current_page(window).findChildren(PeriodSelector)
+    period.setCurrentIndex(1)
+    await wait_for_render(window)
+    camera.capture("gradebook-term", window)
 
 
 async def capture_administrator(camera: Camera, window: AppWindow) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import psutil
 import pytest
+from PySide6.QtGui import QAction
 
 from lms_desktop.demo import encoder_download
 from lms_desktop.demo.launcher.window import SEED_TASK, SIZE, DemoLauncherWindow
@@ -72,6 +73,15 @@ def test_a_click_during_seeding_is_remembered_and_the_sample_data_ticks_nothing(
         ("ask", "mia", "ask.send"),
     ):
         find(launcher, f"tour.{step}").click()
+        wait_for_control(run, launcher.windows[username], control)
+    for detour, username, control in (
+        ("attendance", "omar", "page.lesson"),
+        ("attention", "omar", "attention.students"),
+        ("discussion", "omar", "page.review_posts"),
+        ("cards", "omar", "report_cards.release"),
+        ("card", "mia", "page.report_card"),
+    ):
+        launcher.findChild(QAction, f"tour.more.{detour}").trigger()
         wait_for_control(run, launcher.windows[username], control)
 
 

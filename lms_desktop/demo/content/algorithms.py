@@ -2,9 +2,11 @@
 
 from typing import Final
 
+from lms_desktop.assessment.grading_scheme import GradeItemRule
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, QuizPlan, QuizSettings, RandomDraw
 from lms_desktop.client.courses import announcements, drafts
 from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.scheme import save_item_rule
 from lms_desktop.client.grading import grades, regrade_requests, rubrics
 from lms_desktop.client.grading.comment_bank import save_comment
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
@@ -25,11 +27,11 @@ from lms_desktop.demo.content.homework import (
     schedule_submissions,
 )
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
-from lms_desktop.demo.content.term import Classroom, Term, school_time, week_start
+from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time, week_start
 from lms_desktop.demo.school import ZONE, sample_courses
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.announcements import Announcement
-from lms_desktop.school.courses.assignments import Assignment, SubmissionType
+from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
@@ -40,6 +42,9 @@ _SAMPLE: Final = sample_courses()[0]
 COURSE: Final = Course(_SAMPLE["title"], "ALG-10", _SAMPLE["text"], _SAMPLE["colour"])
 SEARCHING_QUIZ: Final = "Searching quiz"
 SORTING_QUIZ: Final = "Sorting quiz"
+READING: Final = "Read about sorting"
+QUIZ_DAY: Final = week_start(4) + 3
+PAPER_TEST_DAY: Final = week_start(5)
 
 STEPS: Final = Homework("Precise steps", week_start(1) + 3, answers.write_steps, late={"jonas": 1})
 HANDSHAKES: Final = Homework(
@@ -107,49 +112,48 @@ _ANNOUNCEMENTS: Final = {
 }
 
 
-def schedule(term: Term, classroom: Classroom) -> None:
+def schedule(timeline: Timeline, classroom: Classroom) -> None:
     """Schedule the course's lessons, and the class's work for them."""
     instructor = classroom.instructor
     course = classroom.course
     bank = ItemBank(instructor, course)
-    term.at(Term.start_ms(), columns.save_weighted_scheme, classroom)
+    timeline.at(Timeline.start_ms(), columns.save_weighted_scheme, classroom)
     for week, section in enumerate(_WEEKS, start=1):
-        term.at(_first_lesson(week), drafts.publish, instructor, course=course, content=section)
+        timeline.at(_first_lesson(week), drafts.publish, instructor, course=course, content=section)
     for week, page in _PAGES.items():
-        term.at(_first_lesson(week), drafts.publish, instructor, course=course, content=page)
+        timeline.at(_first_lesson(week), drafts.publish, instructor, course=course, content=page)
     for day, announcement in _ANNOUNCEMENTS.items():
-        term.at(
+        timeline.at(
             school_time(day, "14:30"), announcements.publish, instructor, course=course, content=announcement
         )
-    term.at(_first_lesson(1), _publish_typed, classroom, STEPS, answers.STEPS_TASK)
-    term.at(_first_lesson(2), publish_reading, classroom, _SAMPLE["materials"][0])
-    term.at(_first_lesson(2), _publish_typed, classroom, HANDSHAKES, answers.HANDSHAKES_TASK)
-    term.at(_first_lesson(3), _publish_search, classroom)
-    term.at(_first_lesson(4), _publish_searching_quiz, classroom, bank)
-    term.at(_first_lesson(5), _publish_halves, classroom)
-    term.at(_first_lesson(6), _publish_sorting, classroom, bank)
-    _schedule_work(term, classroom)
+    timeline.at(_first_lesson(1), _publish_typed, classroom, STEPS, answers.STEPS_TASK)
+    timeline.at(_first_lesson(2), publish_reading, classroom, _SAMPLE["materials"][0])
+    timeline.at(_first_lesson(2), _publish_typed, classroom, HANDSHAKES, answers.HANDSHAKES_TASK)
+    timeline.at(_first_lesson(3), _publish_search, classroom)
+    timeline.at(_first_lesson(4), _publish_searching_quiz, classroom, bank)
+    timeline.at(_first_lesson(5), _publish_halves, classroom)
+    timeline.at(_first_lesson(6), _publish_sorting, classroom, bank)
+    _schedule_work(timeline, classroom)
 
 
-def _schedule_work(term: Term, classroom: Classroom) -> None:
+def _schedule_work(timeline: Timeline, classroom: Classroom) -> None:
     for homework in (STEPS, HANDSHAKES, SEARCH):
-        schedule_submissions(term, classroom, homework)
+        schedule_submissions(timeline, classroom, homework)
         graded_day = homework.due_day + _DAYS_TO_GRADE
         graded = [name for name in classroom.students if homework.late.get(name, 0) < _DAYS_TO_GRADE]
-        term.at(school_time(graded_day, "15:10"), save_grades, classroom, homework, graded)
-        term.at(school_time(graded_day, "16:05"), release, classroom, homework.title)
-    quiz_day = week_start(4) + 3
-    lesson = QuizLesson(term, classroom, SEARCHING_QUIZ, absent=("daniel",))
-    lesson.schedule(school_time(quiz_day, "10:15"), school_time(quiz_day, "17:20"))
+        timeline.at(school_time(graded_day, "15:10"), save_grades, classroom, homework, graded)
+        timeline.at(school_time(graded_day, "16:05"), release, classroom, homework.title)
+    lesson = QuizLesson(timeline, classroom, SEARCHING_QUIZ, absent=("daniel",))
+    lesson.schedule(school_time(QUIZ_DAY, "10:15"), school_time(QUIZ_DAY, "17:20"))
     for day, column, category, exempt in (
         (week_start(3), ManualColumn("Pair work", 1000), columns.IN_CLASS, ()),
-        (week_start(5), ManualColumn("Paper test", 3000), columns.TESTS, ("leila",)),
+        (PAPER_TEST_DAY, ManualColumn("Paper test", 3000), columns.TESTS, ("leila",)),
         (week_start(5) + 4, ManualColumn("Notebook", 1000), columns.IN_CLASS, ()),
     ):
-        term.at(school_time(day, "13:45"), columns.add_column, classroom, column, category, exempt)
-    schedule_submissions(term, classroom, HALVES)
-    term.at(school_time(-1, "15:20"), _release_first_halves, classroom)
-    term.at(school_time(-1, "16:10"), save_grades, classroom, HALVES, _HALVES_DRAFTS)
+        timeline.at(school_time(day, "13:45"), columns.add_column, classroom, column, category, exempt)
+    schedule_submissions(timeline, classroom, HALVES)
+    timeline.at(school_time(-1, "15:20"), _release_first_halves, classroom)
+    timeline.at(school_time(-1, "16:10"), save_grades, classroom, HALVES, _HALVES_DRAFTS)
 
 
 def _first_lesson(week: int) -> int:
@@ -173,7 +177,7 @@ async def _publish_searching_quiz(classroom: Classroom, bank: ItemBank) -> None:
     rows = await read_question_file(resource("courses", "questions.gift"), ())
     await bank.add([row.item for row in rows if row.item])
     plan = QuizPlan(_questions(bank, "Searching"), QuizSettings(minutes=15))
-    due = school_time(week_start(4) + 3, DUE_AT)
+    due = school_time(QUIZ_DAY, DUE_AT)
     await _publish_test(classroom, bank, QuizDraft(SEARCHING_QUIZ, "Answer on your own.", due, plan))
 
 
@@ -201,6 +205,7 @@ async def _release_first_halves(classroom: Classroom) -> None:
 
 async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     await publish_reading(classroom, _SAMPLE["materials"][1])
+    await publish_assignment(classroom, _sorting_reading())
     await publish_worksheet(classroom, _SAMPLE["assignments"][1], school_time(2, DUE_AT))
     plan = QuizPlan(_questions(bank, "Sorting"), QuizSettings(minutes=15, attempts=2))
     draft = QuizDraft(SORTING_QUIZ, "Read about sorting first.", school_time(3, DUE_AT), plan)
@@ -215,11 +220,24 @@ async def _publish_sorting(classroom: Classroom, bank: ItemBank) -> None:
     await save_quiz_draft(bank, random_id(), QuizDraft("Exam: searching and sorting", "", exam_day, plan))
 
 
+def _sorting_reading() -> Assignment:
+    return Assignment(
+        READING,
+        "Read *Putting Things in Order* before the lesson, and try each method with ten playing cards.",
+        None,
+        school_time(1, "08:10"),
+        ZONE,
+        0,
+        grading=GradingType.UNGRADED,
+        submission_type=SubmissionType.NONE,
+    )
+
+
 async def _publish_test(classroom: Classroom, bank: ItemBank, draft: QuizDraft) -> None:
     assignment = await publish_quiz_draft(bank, random_id(), draft)
     classroom.assignments[draft.title] = assignment
     stable_id = (await get_assignment(classroom.instructor, assignment)).stable_id
-    await columns.set_category(classroom, stable_id, columns.TESTS)
+    await save_item_rule(classroom.instructor, classroom.course, GradeItemRule(stable_id, columns.TESTS))
 
 
 def _questions(bank: ItemBank, category: str) -> tuple[FixedQuestion, ...]:

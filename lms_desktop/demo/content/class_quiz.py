@@ -12,7 +12,7 @@ from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
 from lms_desktop.demo.content.homework import release
 from lms_desktop.demo.content.people import performance
-from lms_desktop.demo.content.term import Classroom, Term
+from lms_desktop.demo.content.timeline import Classroom, Timeline
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.school.deadlines import MINUTE
 
@@ -29,8 +29,8 @@ class QuizLesson:
 
     _key: QuizKey
 
-    def __init__(self, term: Term, classroom: Classroom, title: str, absent: Collection[str]) -> None:
-        self._term = term
+    def __init__(self, timeline: Timeline, classroom: Classroom, title: str, absent: Collection[str]) -> None:
+        self._timeline = timeline
         self._classroom = classroom
         self._title = title
         self._present = [username for username in classroom.students if username not in absent]
@@ -38,12 +38,12 @@ class QuizLesson:
 
     def schedule(self, start_ms: int, release_ms: int) -> None:
         """Schedule the attempts, and the release of their scores."""
-        self._term.at(start_ms, self._start)
+        self._timeline.at(start_ms, self._start)
         for index, minutes in enumerate(_MINUTES_TAKEN):
-            self._term.at(
+            self._timeline.at(
                 start_ms + minutes * MINUTE, self._finish, self._present[index :: len(_MINUTES_TAKEN)]
             )
-        self._term.at(release_ms, self._score)
+        self._timeline.at(release_ms, self._score)
 
     async def _start(self) -> None:
         classroom = self._classroom
@@ -54,7 +54,7 @@ class QuizLesson:
 
         async def start(username: str) -> None:
             self._attempts[username] = await start_attempt(
-                classroom.students[username], quiz.assignment, lambda: self._term.clock.now_ms() / 1000
+                classroom.students[username], quiz.assignment, lambda: self._timeline.clock.now_ms() / 1000
             )
 
         await run_concurrently(self._present, start, limit=len(self._present))

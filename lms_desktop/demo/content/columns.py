@@ -3,14 +3,17 @@
 from collections.abc import Collection
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.grading_scheme import GradeCategory, GradeItemRule, GradingScheme, LatePolicy
 from lms_desktop.client.batch import BatchWrite, send_all
-from lms_desktop.client.courses.scheme import load_default_scheme
+from lms_desktop.client.courses.scheme import load_default_scheme, save_item_rule
 from lms_desktop.client.gradebook.settings import SCALE_PRESETS, parse_scale, save_manual_column, save_scheme
-from lms_desktop.client.records import load_record, prepare_save
+from lms_desktop.client.records import prepare_save
 from lms_desktop.demo.content.people import performance
-from lms_desktop.demo.content.term import Classroom
-from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn, ManualGrade
+from lms_desktop.demo.content.terms import find_current_term
+from lms_desktop.demo.content.timeline import Classroom
+from lms_desktop.school.gradebook.gradebook import ManualColumn, ManualGrade
 from lms_desktop.school.records import RecordAddress
 
 _CATEGORIES: Final = (
@@ -21,6 +24,7 @@ _CATEGORIES: Final = (
 TESTS: Final = 1
 IN_CLASS: Final = 2
 _HALF_POINT: Final = 50
+_SCALE: Final = parse_scale(SCALE_PRESETS["A to F"])
 
 
 async def save_weighted_scheme(classroom: Classroom) -> None:
@@ -30,26 +34,31 @@ async def save_weighted_scheme(classroom: Classroom) -> None:
         _CATEGORIES,
         weighted=True,
         late=LatePolicy(1000, 5000).counting_like(default.late),
-        scale=parse_scale(SCALE_PRESETS["A to F"]),
+        scale=_SCALE,
     )
     await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=None)
 
 
-async def set_category(classroom: Classroom, item: int, category: int) -> None:
-    """Move an item of the gradebook to another category."""
-    saved = await load_record(classroom.instructor, CourseScheme, course=classroom.course)
-    assert saved is not None
-    scheme = saved.content.scheme.with_rule(GradeItemRule(item, category))
-    await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=saved.row.item)
+async def save_plain_scheme(classroom: Classroom) -> None:
+    """Add only a scale."""
+    default = await load_default_scheme(classroom.instructor, classroom.course)
+    scheme = replace(default, scale=_SCALE)
+    await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=None)
+
+
+async def count_in_current_term(classroom: Classroom, item: int, category: int = 0) -> None:
+    """Choose the term and category of an item that has no due date."""
+    term = await find_current_term(classroom.instructor)
+    await save_item_rule(classroom.instructor, classroom.course, GradeItemRule(item, category, term=term.id))
 
 
 async def add_column(
-    classroom: Classroom, column: ManualColumn, category: int, exempt: Collection[str] = ()
+    classroom: Classroom, column: ManualColumn, category: int = 0, exempt: Collection[str] = ()
 ) -> None:
     """Add a manual column with a released grade for each student."""
     instructor = classroom.instructor
     item = await save_manual_column(instructor, course=classroom.course, column=column)
-    await set_category(classroom, item, category)
+    await count_in_current_term(classroom, item, category)
     numbers = [student.person.number for student in classroom.students.values()]
     staff = await instructor.decryptor.staff_recipients(classroom.course, numbers)
     writes = []

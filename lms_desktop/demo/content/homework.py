@@ -17,7 +17,7 @@ from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.submissions.submit import submit_contents
-from lms_desktop.demo.content.term import Classroom, Term, school_time
+from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.demo.school import ZONE, sample_courses
 from lms_desktop.resources import resource
@@ -101,12 +101,14 @@ async def publish_reading(classroom: Classroom, sample: Mapping[str, Any]) -> No
     )
 
 
-def schedule_submissions(term: Term, classroom: Classroom, homework: Homework) -> None:
+def schedule_submissions(timeline: Timeline, classroom: Classroom, homework: Homework) -> None:
     """Schedule the exemptions, and each student's submission."""
     for username, reason in homework.exempt.items():
-        term.at(school_time(homework.due_day - 1, "09:30"), _exempt, classroom, homework, username, reason)
+        timeline.at(
+            school_time(homework.due_day - 1, "09:30"), _exempt, classroom, homework, username, reason
+        )
     for username, days in homework.late.items():
-        term.at(
+        timeline.at(
             school_time(homework.due_day + days, "08:20"), submit_homework, classroom, homework, [username]
         )
     others = {*homework.late, *homework.missing, *homework.exempt}
@@ -115,7 +117,7 @@ def schedule_submissions(term: Term, classroom: Classroom, homework: Homework) -
     chance.shuffle(punctual)
     for index, (day, clock) in enumerate(_SUBMISSION_TIMES):
         time_ms = school_time(homework.due_day + day, clock) + chance.randrange(20) * MINUTE
-        term.at(time_ms, submit_homework, classroom, homework, punctual[index :: len(_SUBMISSION_TIMES)])
+        timeline.at(time_ms, submit_homework, classroom, homework, punctual[index :: len(_SUBMISSION_TIMES)])
 
 
 async def _exempt(classroom: Classroom, homework: Homework, username: str, reason: str) -> None:

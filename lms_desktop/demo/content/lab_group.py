@@ -13,8 +13,8 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 ASSISTANT = NewPerson("tariq", "Tariq Aziz", Role.INSTRUCTOR)
 
 
-async def seed_lab_group(instructor: Session, course: int, assistant: int, students: Sequence[int]) -> None:
-    """Give the assistant a group, and add a complete/incomplete assignment."""
+async def seed_lab_group(instructor: Session, course: int, assistant: int, students: Sequence[int]) -> int:
+    """Give the assistant a group, and add a complete/incomplete assignment. Return its ID."""
     await staff.save_group(
         instructor, course=course, group=None, title="Tuesday lab", students=students, assistants=[assistant]
     )
@@ -29,4 +29,4 @@ async def seed_lab_group(instructor: Session, course: int, assistant: int, stude
         grading=GradingType.COMPLETION,
         submission_type=SubmissionType.TEXT,
     )
-    await add_assignment(instructor, course=course, content=content)
+    return (await add_assignment(instructor, course=course, content=content)).record_id

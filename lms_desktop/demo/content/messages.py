@@ -1,16 +1,18 @@
-"""The class's questions to the instructor and to the tutor."""
+"""The class's questions to the instructor and to the tutor, and the instructor's own messages."""
 
 import asyncio
 import contextlib
 from dataclasses import dataclass
+from itertools import cycle
 from typing import Final
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.messages import threads as threads_api
+from lms_desktop.client.messages.sending import list_non_submitters, message_students
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor
 from lms_desktop.demo.content.algorithms import HALVES, HANDSHAKES, SEARCH
-from lms_desktop.demo.content.term import Classroom, Term, school_time
+from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S
 from lms_desktop.school.deadlines import MINUTE
 
@@ -82,9 +84,44 @@ _QUESTIONS: Final = (
     ),
 )
 
+_REMINDER: Final = (
+    "I have not received your Search by Halves. Submit what you have, even if it is unfinished, or tell me "
+    "where you are stuck."
+)
 
-def schedule(term: Term, classroom: Classroom) -> None:
-    """Schedule the questions to the instructor, who has not answered the last two."""
+
+@dataclass(frozen=True, slots=True)
+class _StaffMessage:
+    """The instructor writes to a student, who replies. They then take turns."""
+
+    day: int
+    clock: str
+    username: str
+    text: str
+    replies: tuple[str, ...]
+
+
+_STAFF_MESSAGES: Final = (
+    _StaffMessage(
+        -4,
+        "11:05",
+        "mia",
+        "Mia, the first round of the informatics olympiad is next month. I think you would enjoy it. Shall I "
+        "enter you?",
+        ("Yes, please! Do I need to know more Python first?", "No, it is all on paper. You are on the list."),
+    ),
+    _StaffMessage(
+        -2,
+        "14:15",
+        "emil",
+        "Emil, we have missed you in the last three lessons. Is everything all right?",
+        ("Sorry. We are moving house, and I am behind with everything. Can I come and see you at lunch?",),
+    ),
+)
+
+
+def schedule(timeline: Timeline, classroom: Classroom) -> None:
+    """Schedule the questions to the instructor, who has not answered the last two, and his messages."""
     threads: dict[_Question, int] = {}
 
     async def ask(question: _Question) -> None:
@@ -101,9 +138,43 @@ def schedule(term: Term, classroom: Classroom) -> None:
 
     for question in _QUESTIONS:
         asked_ms = school_time(question.day, question.clock)
-        term.at(asked_ms, ask, question)
+        timeline.at(asked_ms, ask, question)
         if question.reply:
-            term.at(asked_ms + _REPLY_DELAY_MS, reply, question)
+            timeline.at(asked_ms + _REPLY_DELAY_MS, reply, question)
+    for message in _STAFF_MESSAGES:
+        _schedule_staff_message(timeline, classroom, message)
+    timeline.at(school_time(-1, "10:05"), _remind, classroom)
+
+
+def _schedule_staff_message(timeline: Timeline, classroom: Classroom, message: _StaffMessage) -> None:
+    instructor = classroom.instructor
+    student = classroom.students[message.username]
+
+    async def start() -> None:
+        recipients = [student.person.number]
+        await message_students(instructor, course=classroom.course, students=recipients, text=message.text)
+
+    async def reply(author: Session, text: str) -> None:
+        thread = (await threads_api.list_own_threads(student))[0].question
+        sent = await threads_api.post_reply(author, question=thread, text=text)
+        await threads_api.mark_read(student, item=thread if author is student else sent.record_id)
+
+    time_ms = school_time(message.day, message.clock)
+    timeline.at(time_ms, start)
+    for author, text in zip(cycle((student, instructor)), message.replies):
+        time_ms += _REPLY_DELAY_MS
+        timeline.at(time_ms, reply, author, text)
+
+
+async def _remind(classroom: Classroom) -> None:
+    instructor = classroom.instructor
+    course = classroom.course
+    assignment = classroom.assignments[HALVES.title]
+    addressees = await list_non_submitters(instructor, course=course, assignment=assignment)
+    students = [addressee.person for addressee in addressees if addressee.is_preselected]
+    await message_students(
+        instructor, course=course, assignment=assignment, students=students, text=_REMINDER
+    )
 
 
 def _assignment_of(classroom: Classroom, question: _Question) -> int | None:

@@ -50,10 +50,14 @@ NEWCOMER: Final = NewPerson("noah", "Noah Eriksen")
 
 _ABILITIES: Final = {username: ability for username, _name, ability in _STUDENTS}
 _SPREAD: Final = 0.15
+_SETBACKS: Final = {("wei", "Paper test"), ("wei", "Notebook")}
+"""The tasks in which a good student does badly, so that his total falls."""
 
 
 def performance(username: str, task: str) -> float:
     """Return how well a student does a task, from 0 to 1. It is the same in every run of the demo."""
+    if (username, task) in _SETBACKS:
+        return 0.0
     luck = random.Random(f"{username} {task}").gauss(0, _SPREAD)
     return min(1.0, max(0.0, _ABILITIES[username] + luck))
 

@@ -7,7 +7,7 @@ from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.announcements import list_announcements
 from lms_desktop.client.session import Session
 from lms_desktop.demo.content.people import performance
-from lms_desktop.demo.content.term import Classroom, Term, school_time
+from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
 from lms_desktop.school.courses.announcements import AnnouncementSeen
 from lms_desktop.school.courses.assignments import AssignmentSeen
 from lms_desktop.school.courses.materials import MaterialRead, list_unread_materials
@@ -18,9 +18,9 @@ from lms_desktop.school.submissions.submission_status import list_student_status
 _LEAST_PERFORMANCE_TO_READ: Final = 0.4
 
 
-def schedule(term: Term, classroom: Classroom) -> None:
+def schedule(timeline: Timeline, classroom: Classroom) -> None:
     """Let the class catch up on the morning of the last school day."""
-    term.at(school_time(-1, "08:45"), _catch_up, classroom)
+    timeline.at(school_time(-1, "08:45"), _catch_up, classroom)
 
 
 async def _catch_up(classroom: Classroom) -> None:
@@ -32,7 +32,7 @@ async def _catch_up(classroom: Classroom) -> None:
         for status in await student.query(list_student_statuses, person.number, ()):
             if status.released is not None:
                 marks.append(GradeSeen(status.released))
-            elif status.is_outstanding or status.is_practice:
+            elif status.submission is None:
                 marks.append(AssignmentSeen(status.assignment))
         for row in await student.query(list_unread_materials, person.number):
             if performance(person.username, row.content.title) >= _LEAST_PERFORMANCE_TO_READ:

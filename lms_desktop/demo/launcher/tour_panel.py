@@ -2,11 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 
+from lms_desktop.demo.launcher.detours import Detour
 from lms_desktop.demo.launcher.tour import POWER_OFF, STEPS, TourStep
 from lms_desktop.i18n import _
-from lms_desktop.views.widgets.common import Card, button, divider, hbox, label, pill, relabel, restyle, vbox
+from lms_desktop.views.widgets.common import (
+    Card,
+    attach_menu,
+    button,
+    divider,
+    hbox,
+    label,
+    pill,
+    relabel,
+    restyle,
+    vbox,
+)
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
 
@@ -16,12 +29,21 @@ BUTTON_PADDING = 36
 class TourPanel(Card):
     """Lists the steps, each with a button that passes it to `on_start`. `done` holds those ticked off."""
 
-    def __init__(self, on_start: Callable[[TourStep], None]) -> None:
+    def __init__(
+        self,
+        on_start: Callable[[TourStep], None],
+        detours: Sequence[Detour],
+        on_detour: Callable[[Detour], None],
+    ) -> None:
         super().__init__(gap=8)
         self.done: set[TourStep] = set()
         self._title = label(_("Take the tour"), "section")
         self.progress = pill()
-        self.body.addLayout(hbox(self._title, None, self.progress))
+        header = hbox(self._title, self.progress, None)
+        if detours:
+            entries = [(each.name, each.icon, _(each.title), partial(on_detour, each)) for each in detours]
+            header.addWidget(attach_menu(button(_("&More to try"), "tour.more"), "tour.more", entries))
+        self.body.addLayout(header)
         self.rows = {step: TourRow(step, number, on_start) for number, step in enumerate(STEPS, 1)}
         texts = (*(_(step.action) for step in STEPS), _("Continue as student"))
         width = max(map(self.fontMetrics().horizontalAdvance, texts)) + BUTTON_PADDING

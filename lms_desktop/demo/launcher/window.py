@@ -15,11 +15,13 @@ from lms_desktop.demo.launcher.accounts import DemoAccountsDialog
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
 from lms_desktop.demo.launcher.cluster_picture import ClusterPicture
 from lms_desktop.demo.launcher.cluster_watcher import ClusterWatcher
+from lms_desktop.demo.launcher.detours import DETOURS, Detour
 from lms_desktop.demo.launcher.model_button import ModelCard
 from lms_desktop.demo.launcher.options import LauncherOptions
 from lms_desktop.demo.launcher.tour import POWER_OFF, WINDOW_STEPS, TourStep, WindowStep, provide_homework
 from lms_desktop.demo.launcher.tour_panel import TourPanel
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS
+from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.shell.window import MAX_DECORATION_SIZE
@@ -66,7 +68,7 @@ class DemoLauncherWindow(QWidget):
         self.tasks = TaskScope(self.messages)
         self.windows: dict[str, DemoAppWindow] = {}
         self._releases = TaskScope(self.messages)
-        self._requests: dict[str, WindowStep | None] = {}  # clicks that wait for the school, by username
+        self._requests: dict[str, WindowStep | Detour | None] = {}  # waiting for the school, by username
         self._power_cuts: dict[str, str] = {}  # the computer with which a window closed, by username
         self._seed_step = ""  # empty unless the school is being created
         self._has_failed = False
@@ -81,7 +83,8 @@ class DemoLauncherWindow(QWidget):
         self._accounts = button(
             _("Other &accounts ..."), "launcher.accounts", kind="link", on_click=self._show_accounts
         )
-        self.tour = TourPanel(self._start_step)
+        detours = DETOURS if isinstance(school, WeekSixSchool) else ()
+        self.tour = TourPanel(self._start_step, detours, lambda detour: self.open_as(detour.username, detour))
         self.model = ModelCard(school, self._options, self.tasks)
         self.picture = ClusterPicture(self.watcher, self._toggle_power)
         self._lay_out()
@@ -223,7 +226,7 @@ class DemoLauncherWindow(QWidget):
 
     # App windows
 
-    def open_as(self, username: str, step: WindowStep | None = None) -> None:
+    def open_as(self, username: str, step: WindowStep | Detour | None = None) -> None:
         """Show a person's window, signed in and at the start of `step`, as soon as that is possible."""
         if self._has_failed and self._find_person(username) is None:
             self.messages.warning(self.status.text())
@@ -251,7 +254,8 @@ class DemoLauncherWindow(QWidget):
                 continue
             del self._requests[username]
             window = self.windows.get(username) or self._create_window(node, person)
-            window.step = step or window.step
+            if step is not None:
+                window.step = step if isinstance(step, WindowStep) else None
             window.show()
             bring_to_front(window)
             window.tasks.start(self._sign_in(window, step), key="demo")
@@ -276,15 +280,17 @@ class DemoLauncherWindow(QWidget):
         self._power_cuts.pop(person.username, None)
         return window
 
-    async def _sign_in(self, window: DemoAppWindow, step: WindowStep | None) -> None:
+    async def _sign_in(self, window: DemoAppWindow, step: WindowStep | Detour | None) -> None:
         if not await window.sign_in():
             return
         if not window.start_index:
             status = await window.session.status()
             window.start_index = max(status.commit, self.watcher.last_index)
         set_default_folder(await asyncio.to_thread(provide_homework, self.school))
-        if step is not None:
+        if isinstance(step, WindowStep):
             await step.show_page(window.shell, self._options)
+        elif step is not None and (route := await step.find_route(window.session)):
+            window.shell.navigate(route)
 
     def _release(self, username: str) -> None:
         window = self.windows.pop(username, None)

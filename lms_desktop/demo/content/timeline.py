@@ -25,19 +25,24 @@ _SATURDAY: Final = 5
 
 
 def week_start(week: int) -> int:
-    """Return the first day of a week of term, counted from 1."""
+    """Return the first day of a week of lessons, counted from 1."""
     return _CURRENT_WEEK_START - DAYS_PER_WEEK * (CURRENT_WEEK - week)
 
 
-def school_time(day: int, clock: str, today: date | None = None) -> int:
-    """Return Unix milliseconds for the time `clock` ("HH:MM", school time zone) on a school day."""
+def school_date(day: int, today: date | None = None) -> date:
+    """Return the date of a school day."""
     current = today or datetime.now(deadlines.load_zone(ZONE)).date()
     step = timedelta(days=1 if day > 0 else -1)
     for _day in range(abs(day)):
         current += step
         while current.weekday() >= _SATURDAY:
             current += step
-    return deadlines.from_local(datetime.combine(current, time.fromisoformat(clock)), ZONE)
+    return current
+
+
+def school_time(day: int, clock: str, today: date | None = None) -> int:
+    """Return Unix milliseconds for the time `clock` ("HH:MM", school time zone) on a school day."""
+    return deadlines.from_local(datetime.combine(school_date(day, today), time.fromisoformat(clock)), ZONE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +74,7 @@ class PastSession(Session):
         return self._clock.now_ms()
 
 
-class Term:
+class Timeline:
     """What has happened since the school was created."""
 
     def __init__(self, clock: PastClock) -> None:
