@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.discussions.sharing import share_course_topics
 from lms_desktop.client.encryption import GradeContent
@@ -147,7 +146,7 @@ class _Topic:
     async def publish(self) -> None:
         instructor = self._classroom.instructor
         self._assignment = await publish_assignment(self._classroom, self._content)
-        await share_course_topics(instructor, self._classroom.course, await load_overrides(instructor))
+        await share_course_topics(instructor, self._classroom.course)
 
     def schedule_posts(self, posts: Sequence[_Post]) -> None:
         for post in posts:
