@@ -141,7 +141,7 @@ class GradebookPage(Page, PlaceKeeper):
                     self._outdated,
                     self._undecided,
                     self._offers,
-                    margins=(0, 8, 0, 12),
+                    margins=(0, 8, 0, 6),
                     stretch=1,
                 )
             )
