@@ -135,7 +135,7 @@ class GradingPage(Page):
         for pane, min_width in zip(panes, (130, 400, 250), strict=True):
             pane.setMinimumWidth(min_width)
         name = _("Students, submission and grade")
-        splitter = make_splitter("grading.split", name, *panes, sizes=[188, 802, 332], gap=10)
+        splitter = make_splitter("grading.split", name, *panes, sizes=[180, 822, 320], gap=10)
         splitter.setStretchFactor(1, 1)
         self._claims = Banner("", "accent")
         content = QWidget()
