@@ -70,6 +70,9 @@ STRUCTURAL_FIELDS = {
     ("CohortSave", "removed"),
     ("CourseSetGroup", "students"),
     ("CourseSetGroup", "generation"),
+    ("TopicKeyCreate", "signature"),
+    ("TopicPost", "permit"),
+    ("TopicPostEdit", "permit"),
 }
 """Text and bytes fields that are not erasable, because they are keys or the rules depend on them."""
 

@@ -21,15 +21,15 @@ def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
 def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None:
     instructor = open_app("A").sign_in(INSTRUCTOR.username)
     instructor.window.resize(1366, 768)
-    instructor.wait_for_text("19 of your changes were left out")
+    instructor.wait_for_text("20 of your changes were left out")
     instructor.wait_until(lambda: "Some work is missing" in instructor.window.shell.status.text())
     instructor.press("header.lost_changes", settle=False)
     dialog = instructor.find("lost_changes")
     instructor.wait_until(dialog.submit_button.isEnabled)
-    assert dialog.submit_button.text() == "Restore 16 changes"
+    assert dialog.submit_button.text() == "Restore 17 changes"
     assert dialog.height() < instructor.window.height()
     details = ""
-    for number in range(19):
+    for number in range(20):
         dialog.table.selectRow(number)
         details += dialog.content.toPlainText()
     for content in ("Points: 17.5", "Feedback: Well argued", "Reason: Ill", "notes.txt", "Text: Translate."):
