@@ -72,6 +72,7 @@ class InstructorOverview:
         missing: Overdue work, with a row for each student.
         unread_materials: Recent materials that some students have not read.
         attendance_courses: Those in which the user can take attendance.
+        has_students: Whether the user teaches a current course that has any.
     """
 
     to_grade: Sequence[GradingSummaryRow]
@@ -82,6 +83,7 @@ class InstructorOverview:
     announcements: Sequence[AnnouncementRow]
     colours: CourseColours = field(default_factory=dict)
     attendance_courses: Sequence[CourseRow] = ()
+    has_students: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,6 +145,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         announcements=announcements,
         colours=_colours(courses),
         attendance_courses=classes if session.supports(LessonChange) else (),
+        has_students=any(row.teaches and row.students and not row.archived for row in courses),
     )
 
 

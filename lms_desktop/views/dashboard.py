@@ -550,7 +550,7 @@ class InstructorDashboard(TeachingDashboard):
         self._colours = overview.colours
         self.show_attendance_button(overview)
         to_grade = self.build_grading_cards(overview)
-        if not overview.to_grade:
+        if not (overview.to_grade or overview.has_students):
             courses_button = button(
                 _("Go to &courses"),
                 "dashboard.to_courses",

@@ -8,7 +8,10 @@ from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.grading.own_grades import load_own_grades, status_badge
+from lms_desktop.client.people import people
+from lms_desktop.client.session import Role
 from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.widgets.icons import IconTile
 from lms_desktop.views.widgets.lists import ListCard
@@ -16,6 +19,7 @@ from lms_desktop.views.widgets.theme import course_role
 from tests.support.exams import open_exam
 from tests.support.quiz_items import sample_quiz
 from tests.views.actor import Actor
+from tests.views.school import open_session
 
 
 def card_of(actor: Actor, row_name: str) -> str:
@@ -71,3 +75,21 @@ def test_practice_quiz_is_offered_but_never_owed(open_app) -> None:
     assert quiz not in {status.assignment for status in missing}
     (entry,) = (entry for entry in mia.run(load_own_grades(student)) if entry.assignment == quiz)
     assert status_badge(entry) == ("Practice", "")
+
+
+def test_a_tutor_who_sets_no_work_is_not_told_to_create_a_course(open_app) -> None:
+    helen = open_app("A")
+    school = helen.school
+    ines = helen.run(open_session(school, "ines"))
+    person = people.NewPerson("helen", "Helen Berg", Role.INSTRUCTOR)
+    invitation = helen.run(people.add_person(ines, person=person))
+    helen.run(school.first_sign_in(school.nodes[0], invitation)).sign_out()
+    staff = helen.sign_in("helen").window.session
+    assert "Create a course" in helen.visible_text()
+
+    group = helen.run(course.create_course(staff, Course("Form 8B", "", ""))).record_id
+    mia = helen.run(open_session(school, "mia")).person.number
+    helen.run(course.enrol(staff, course=group, students=(mia,)))
+    helen.settle()
+    assert "Create a course" not in helen.visible_text()
+    assert "Nothing to grade" in helen.visible_text()
