@@ -7,6 +7,7 @@ import pytest
 from tests.e2e.gui.driver import missing_tools, run_gui_scenario
 
 TIMEOUT_S = 500
+TERM_TIMEOUT_S = 1800
 
 
 pytestmark = [
@@ -28,3 +29,10 @@ def test_a_scratch_class_and_a_python_class_from_starter_file_to_returned_file(t
 def test_python_lesson_on_five_nodes_survives_the_loss_of_a_computer(tmp_path: Path) -> None:
     output = run_gui_scenario("tests.e2e.gui.python_lesson", tmp_path, timeout_s=TIMEOUT_S)
     assert len(output.splitlines()) == 3
+
+
+@pytest.mark.timeout(TERM_TIMEOUT_S + 60)
+def test_report_cards_match_totals_computed_by_hand_after_two_weeks_of_school(tmp_path: Path) -> None:
+    output = run_gui_scenario("tests.e2e.gui.term", tmp_path, timeout_s=TERM_TIMEOUT_S)
+    steps = [line for line in output.splitlines() if not line.startswith("console: ")]
+    assert len(steps) == 22, output  # An uncaught error on the web page would add a line.

@@ -1,0 +1,1 @@
+"""GUI scenario: the last two weeks of a term, and its report cards."""
