@@ -3,7 +3,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from datetime import date
+from datetime import date, timedelta
 from fractions import Fraction
 from typing import Final, NamedTuple
 
@@ -21,6 +21,7 @@ from lms_desktop.school.attendance.attendance import (
     LessonChange,
     Mark,
     list_attendees,
+    list_last_lessons,
     list_lesson_changes,
 )
 from lms_desktop.school.audit.audit import LastErasureRow, list_last_erasures
@@ -32,6 +33,7 @@ from lms_desktop.wire import Record
 RECENT_LESSONS: Final = 10
 COUNTED_MARKS: Final = (Mark.PRESENT, Mark.LATE, Mark.ABSENT, Mark.EXCUSED, None)
 """The marks that totals list. None is a disagreement."""
+_ALWAYS: Final = ((date.min, date.max),)
 _MARK_LABELS: Final = {
     Mark.UNMARKED: N_("Unmarked"),
     Mark.PRESENT: N_("Present"),
@@ -164,16 +166,21 @@ class Register:
 
     def summaries(self) -> dict[int, AttendanceSummary]:
         """Return the totals of every attendee, by student."""
-        lessons = self.lessons
-        return {attendee.student: _summarise(attendee, lessons) for attendee in self.attendees}
+        return _summarise_all(self.attendees, self.lessons)
+
+
+def _summarise_all(attendees: Sequence[Attendee], lessons: Sequence[Lesson]) -> dict[int, AttendanceSummary]:
+    return {attendee.student: _summarise(attendee, lessons) for attendee in attendees}
 
 
 def _summarise(attendee: Attendee, lessons: Sequence[Lesson]) -> AttendanceSummary:
     student = attendee.student
+    if attendee.periods != _ALWAYS:
+        lessons = [lesson for lesson in lessons if attendee.is_enrolled_on(lesson.key.day)]
     marks = [
         (lesson.key, lesson.marks.get(student))
         for lesson in lessons
-        if (student in lesson.marks or student in lesson.disputes) and attendee.is_enrolled_on(lesson.key.day)
+        if student in lesson.marks or student in lesson.disputes
     ]
     counts = Counter(mark for _key, mark in marks)
     return AttendanceSummary(
@@ -222,7 +229,29 @@ async def load_attendance(
     rows = await session.query(get_course, course, session.person.number)
     if not (rows and rows[0].is_staff and session.supports(LessonChange)):
         return {}
-    return (await load_register(session, course=course, first=first, last=last)).summaries()
+    attendees, erased = await _load_attendees(session, course)
+    return _summarise_all(attendees, await _load_lessons(session, course, first, last, erased))
+
+
+async def load_recent_attendance(
+    session: Session, course: CourseRow, first: date
+) -> dict[int, AttendanceSummary]:
+    """Like `load_attendance`, but only `AttendanceSummary.recent` of the current students is complete.
+
+    If they all have a mark in each of the last `RECENT_LESSONS` lessons, earlier ones are not decrypted.
+    """
+    if not (course.is_staff and session.supports(LessonChange)):
+        return {}
+    newest = await session.query(list_last_lessons, course.course, RECENT_LESSONS)
+    start = max(first, LessonKey.from_slot(newest[-1].slot).day) if len(newest) == RECENT_LESSONS else first
+    attendees, erased = await _load_attendees(session, course.course)
+    current = [attendee for attendee in attendees if not attendee.has_left]
+    lessons = await _load_lessons(session, course.course, start, date.max, erased)
+    summaries = _summarise_all(current, lessons)
+    if start == first or all(len(summary.recent) == RECENT_LESSONS for summary in summaries.values()):
+        return summaries
+    earlier = await _load_lessons(session, course.course, first, start - timedelta(days=1), erased)
+    return _summarise_all(current, earlier + lessons)
 
 
 async def load_register(
@@ -236,19 +265,30 @@ async def load_register(
     Raises:
         CannotDecryptError: The user lacks the course's key, or a record is damaged or of an unknown format.
     """
-    slots = range(LessonKey(first).slot, LessonKey(last, MAX_LESSONS_PER_DAY).slot + 1)
-    rows = await session.query(list_attendees, course)
-    erasures = await session.query(list_last_erasures, tuple(row.student for row in rows))
-    erased = {erasure.person: erasure for erasure in erasures if erasure.timestamp}
-    saves = await _load_saves(session, course, slots, erased)
-    lessons = [merge_saves(LessonKey.from_slot(slot), saves[slot]) for slot in sorted(saves)]
-    everyone = to_attendees(rows, session.zone)
-    attendees = [each for each in everyone if not (each.has_left and each.student in erased)]
+    attendees, erased = await _load_attendees(session, course)
+    records = {lesson.key: lesson for lesson in await _load_lessons(session, course, first, last, erased)}
     log_time = (await session.status()).timestamp_ms
-    records = {lesson.key: lesson for lesson in lessons}
     return Register(
         course, attendees, records, log_time, await session.erasure_stamp(), list(erased.values())
     )
+
+
+async def _load_attendees(session: Session, course: int) -> tuple[list[Attendee], dict[int, LastErasureRow]]:
+    """Return the attendees, except erased ones who have left, and the erasures by student."""
+    rows = await session.query(list_attendees, course)
+    erasures = await session.query(list_last_erasures, tuple(row.student for row in rows))
+    erased = {erasure.person: erasure for erasure in erasures if erasure.timestamp}
+    everyone = to_attendees(rows, session.zone)
+    return [each for each in everyone if not (each.has_left and each.student in erased)], erased
+
+
+async def _load_lessons(
+    session: Session, course: int, first: date, last: date, erased: Mapping[int, LastErasureRow]
+) -> list[Lesson]:
+    """Return them oldest first, including deleted ones, which have no marks."""
+    slots = range(LessonKey(first).slot, LessonKey(last, MAX_LESSONS_PER_DAY).slot + 1)
+    saves = await _load_saves(session, course, slots, erased)
+    return [merge_saves(LessonKey.from_slot(slot), saves[slot]) for slot in sorted(saves)]
 
 
 async def _load_saves(

@@ -5,7 +5,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from lms_desktop.client.attendance.register import AttendanceSummary, load_attendance
+from lms_desktop.client.attendance.register import AttendanceSummary, load_recent_attendance
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.loading import GradebookLoader
@@ -158,7 +158,7 @@ class _CourseAssessor:
     async def _load_attendance(self, course: CourseRow, now: int) -> None:
         first = first_recent_day(now, self._session.zone)
         try:
-            self._attendance = await load_attendance(self._session, course=course.course, first=first)
+            self._attendance = await load_recent_attendance(self._session, course, first)
             self._attendance_error = ""
         except CannotDecryptError as error:
             self._attendance = {}

@@ -96,6 +96,19 @@ def list_lesson_changes(db: Database, course: int, first_slot: int, last_slot: i
     return get_records(db, tuple(item for (item,) in items))
 
 
+class LessonSlotRow(Row):
+    """A lesson that has been saved. It may be deleted."""
+
+    slot: int
+
+
+@query
+def list_last_lessons(db: Database, course: int, count: int) -> list[LessonSlotRow]:
+    """Return up to `count` of a course's lessons, newest first."""
+    sql = f"SELECT DISTINCT slot FROM school_records WHERE {_IN_COURSE} ORDER BY slot DESC LIMIT ?"
+    return fetch_rows(LessonSlotRow, db.execute(sql, (course, LessonChange.TYPE, count)))
+
+
 class AttendeeRow(Row):
     """A current or former student of a course. Times are in Unix ms.
 

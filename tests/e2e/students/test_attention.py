@@ -117,6 +117,24 @@ async def test_update_reloads_only_what_changed_even_after_a_cancellation(
 
 
 @async_test
+async def test_lessons_in_which_a_student_is_unmarked_do_not_push_out_their_absences(
+    classroom: Classroom,
+) -> None:
+    teacher = classroom.instructor
+    first, second = numbers(classroom)
+    today = await school_today(teacher)
+    for days in range(12):
+        marks = dict.fromkeys((first, second), Mark.PRESENT if days < 10 else Mark.ABSENT)
+        await mark_lesson(teacher, classroom.course, LessonKey(today - timedelta(days)), marks)
+    assert await flagged(teacher) == {}
+    for days in range(2):
+        await mark_lesson(
+            teacher, classroom.course, LessonKey(today - timedelta(days)), {first: Mark.UNMARKED}
+        )
+    assert await flagged(teacher) == {first: [Concerns(0, 2, 10)]}
+
+
+@async_test
 async def test_assistants_see_only_their_group_and_administrators_nobody(classroom: Classroom) -> None:
     first, second = numbers(classroom)
     await new_assignment(classroom, due_in_ms=-DAY_MS)
