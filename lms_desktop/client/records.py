@@ -428,12 +428,19 @@ async def delete_records(session: Session, rows: Sequence[RecordRow]) -> list[Wr
     Raises:
         CommandRejectedError: A record's policy does not allow it.
     """
+    if not rows:
+        return []
+    return await delete_versions(session, rows[0].type, rows[0].course, [row.item for row in rows])
+
+
+async def delete_versions(
+    session: Session, record_type: str, course: int, items: Sequence[int]
+) -> list[WriteResult]:
+    """Like `delete_records`, by ID, so that the versions may still be waiting in the outbox."""
     results = []
-    for start in range(0, len(rows), MAX_RECORDS_PER_COMMAND):
-        items = tuple(row.item for row in rows[start : start + MAX_RECORDS_PER_COMMAND])
-        results.append(
-            await session.send(RecordDelete(rows[0].course, items), label=record_label(rows[0].type))
-        )
+    for start in range(0, len(items), MAX_RECORDS_PER_COMMAND):
+        command = RecordDelete(course, tuple(items[start : start + MAX_RECORDS_PER_COMMAND]))
+        results.append(await session.send(command, label=record_label(record_type)))
     return results
 
 

@@ -151,6 +151,8 @@ class RecordContent(ItemPlaintext):
     """Its student may restore it after a disaster recovery although it is not audited."""
     MERGED: ClassVar[bool] = False
     """Readers merge all its versions, so apps never drop one in favour of a newer one."""
+    OUTLIVES_AUTHOR: ClassVar[bool] = False
+    """Students' results depend on it, so erasing its author keeps it, as for every per-student record."""
 
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):
@@ -298,6 +300,7 @@ CREATE TABLE IF NOT EXISTS school_records (
     slot INTEGER NOT NULL,
     position INTEGER NOT NULL,
     edited_at INTEGER NOT NULL,
+    replaces INTEGER,
     conflicting INTEGER NOT NULL,
     is_released INTEGER NOT NULL,
     released_at INTEGER,
@@ -515,6 +518,7 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
         **address._asdict(),
         position=ctx.index,
         edited_at=edited_at,
+        replaces=command.replaces,
         conflicting=conflicting,
         is_released=is_released,
         released_at=ctx.timestamp if is_released else None,

@@ -3,6 +3,7 @@
 import asyncio
 
 from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, LatePolicy
+from lms_desktop.assessment.scheme_merging import MissingCategoryError, merge_schemes
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import load_record, save_record
@@ -13,7 +14,7 @@ from lms_desktop.school.gradebook.gradebook import CourseScheme, get_late_defaul
 
 async def load_scheme(session: Session, course: int) -> GradingScheme:
     """Return a course's scheme with the user's unsynced edits. Raises like `load_record`."""
-    return (await _load_latest(session, course))[1]
+    return (await load_latest_scheme(session, course))[1]
 
 
 async def load_default_scheme(session: Session, course: int) -> GradingScheme:
@@ -35,11 +36,22 @@ async def store_scheme(session: Session, course: int, scheme: GradingScheme, rep
 
 async def save_item_rule(session: Session, course: int, rule: GradeItemRule) -> None:
     """Set how one item counts. Raises `InvalidInputError` if its category no longer exists."""
-    replaces, scheme = await _load_latest(session, course)
+    replaces, scheme = await load_latest_scheme(session, course)
     if (rule.category or 0) >= len(scheme.categories):
         raise category_changed_error()
     if rule not in scheme.rules:
         await store_scheme(session, course, scheme.with_rule(rule), replaces)
+
+
+def rebase_scheme(base: GradingScheme, edited: GradingScheme, current: GradingScheme) -> GradingScheme:
+    """Like `merge_schemes`, but raises `InvalidInputError`."""
+    try:
+        return merge_schemes(base, edited, current)
+    except MissingCategoryError as error:
+        raise InvalidInputError(
+            _("The category “{name}” has been renamed or removed meanwhile.").format(name=error),
+            hint=_("Open the grading scheme again, and make these changes there."),
+        ) from error
 
 
 def category_changed_error() -> InvalidInputError:
@@ -47,7 +59,8 @@ def category_changed_error() -> InvalidInputError:
     return InvalidInputError(_("The course's categories have changed."), hint=_("Choose the category again."))
 
 
-async def _load_latest(session: Session, course: int) -> tuple[int | None, GradingScheme]:
+async def load_latest_scheme(session: Session, course: int) -> tuple[int | None, GradingScheme]:
+    """Like `load_scheme`, with the version's ID, which is None for the default."""
     if queued := await find_queued_edit(session, f"scheme/{course}", GradingScheme):
         return queued
     record, default = await asyncio.gather(

@@ -61,17 +61,21 @@ class GradeItem:
     def is_override(self) -> bool:
         return self.is_term_override or self.id == FINAL_OVERRIDE
 
-    def due_day(self, zone: str) -> date | None:
-        """Return the day on which the class's work is due, whatever extensions there are."""
+    @property
+    def due_day(self) -> date | None:
+        """The day on which the class's work is due, whatever extensions there are.
+
+        It is the day that staff entered, so changing the school's time zone moves no work to another term.
+        """
         if self.assignment is None or self.assignment.content.due == deadlines.NO_DUE_DATE:
             return None
-        return deadlines.to_local(self.assignment.content.due, zone).date()
+        return deadlines.to_local(self.assignment.content.due, self.assignment.content.zone).date()
 
-    def find_term(self, terms: Sequence[SchoolTerm], zone: str) -> SchoolTerm | None:
+    def find_term(self, terms: Sequence[SchoolTerm]) -> SchoolTerm | None:
         """Return the term that staff chose or, if they chose nothing, the one in which it is due."""
         if self.rule.term is not None:
             return next((term for term in terms if term.id == self.rule.term), None)
-        day = self.due_day(zone)
+        day = self.due_day
         return next((term for term in terms if day and term.contains(day)), None)
 
 
@@ -155,7 +159,6 @@ class Gradebook:
         columns: Assignments by due date, then manual columns, an override per term, and the final override.
         include_drafts: Totals count unreleased grades.
         terms: The terms that apply to the course, in date order.
-        zone: The school's time zone, in which the terms begin and end.
         period: Set by `narrow_to_term`. Then `terms` is empty, and the last column is that term's override.
     """
 
@@ -166,7 +169,6 @@ class Gradebook:
     lines: tuple[GradebookLine, ...]
     include_drafts: bool = False
     terms: tuple[SchoolTerm, ...] = ()
-    zone: str = "UTC"
     period: SchoolTerm | None = None
 
     @property
@@ -191,7 +193,7 @@ class Gradebook:
     @cached_property
     def term_members(self) -> dict[int, tuple[int, ...]]:
         """The positions in `items` of each term's items, by term ID."""
-        found = [item.find_term(self.terms, self.zone) for item in self.items]
+        found = [item.find_term(self.terms) for item in self.items]
         return {
             term.id: tuple(number for number, own in enumerate(found) if own is term) for term in self.terms
         }
@@ -209,7 +211,7 @@ class Gradebook:
             if item.is_visible
             and item.rule.category is not None
             and item.rule.term != NO_TERM
-            and item.find_term(self.terms, self.zone) is None
+            and item.find_term(self.terms) is None
         )
 
     def can_edit(self, item: GradeItem) -> bool:

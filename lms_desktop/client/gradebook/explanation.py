@@ -100,7 +100,7 @@ def explain_items(book: Gradebook, line: GradebookLine) -> list[ExplainedItem]:
         earned = None if part.treatment in (Treatment.EXEMPT, Treatment.UNGRADED) else part.earned
         is_unassigned = cell.released.exempt and item.assignment and item.assignment.content.selected_only
         note = _("Not assigned") if is_unassigned else _note(cell, part)
-        if book.terms and item.rule.category is not None and not item.find_term(book.terms, book.zone):
+        if book.terms and item.rule.category is not None and not item.find_term(book.terms):
             note = " · ".join(filter(None, (note, _("Not in any term"))))
         explained.append(ExplainedItem(item, category, _ratio(earned, item.points), note))
     return explained

@@ -182,7 +182,7 @@ class GradebookLoader:
             item for item in columns if complete or item.is_visible or (ungraded and item.expects_work)
         ]
         today = None if course_row.archived else to_local(now_ms(), session.zone).date()
-        terms = select_course_terms(school_terms, columns, scheme, zone=session.zone, today=today)
+        terms = select_course_terms(school_terms, columns, scheme, today=today)
         columns += _override_columns(terms)
         lines = tuple(
             GradebookLine(row.student, row.name, row.username, former=row.former) for row in grading_list
@@ -195,7 +195,6 @@ class GradebookLoader:
             lines,
             include_drafts,
             terms,
-            session.zone,
         )
         marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
         rubrics = (

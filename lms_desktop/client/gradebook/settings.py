@@ -18,11 +18,16 @@ from lms_desktop.assessment.grading_scheme import (
     LatePolicy,
     ScaleStep,
 )
-from lms_desktop.client.courses.scheme import store_scheme
+from lms_desktop.client.courses.scheme import (
+    load_default_scheme,
+    load_latest_scheme,
+    rebase_scheme,
+    store_scheme,
+)
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.explanation import format_holiday
 from lms_desktop.client.grading.points import format_points, parse_points
-from lms_desktop.client.records import load_record, load_records, save_record
+from lms_desktop.client.records import load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
@@ -147,17 +152,25 @@ def check_scheme(scheme: GradingScheme) -> None:
 async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, replaces: int | None) -> None:
     """Save a grading scheme, which changes students' totals at once.
 
+    The user's edits that wait in the outbox are kept, although version `replaces` does not have them.
+
     Raises:
-        InvalidInputError: See `check_scheme`, or a colleague has changed the scheme since version `replaces`.
+        InvalidInputError: See `check_scheme` and `rebase_scheme`, or a colleague has changed the scheme since
+            version `replaces`.
     """
     check_scheme(scheme)
-    for current in await load_records(session, CourseScheme, course=course):
-        if current.row.item != replaces and current.row.author != session.person.number:
+    latest, waiting = await load_latest_scheme(session, course)
+    if latest != replaces:
+        saved = await load_record(session, CourseScheme, course=course)
+        if saved and saved.row.item != replaces and saved.row.author != session.person.number:
             raise InvalidInputError(
-                _("{name} has just changed the grading scheme.").format(name=current.row.author_name),
+                _("{name} has just changed the grading scheme.").format(name=saved.row.author_name),
                 hint=_("Press Esc to keep your changes, then reopen the form."),
             )
-    await store_scheme(session, course, scheme, replaces)
+        if saved is None or saved.row.item != latest:
+            base = saved.content.scheme if saved else await load_default_scheme(session, course)
+            scheme = rebase_scheme(base, scheme, waiting)
+    await store_scheme(session, course, scheme, latest)
 
 
 async def save_manual_column(

@@ -33,7 +33,6 @@ def select_course_terms(
     items: Sequence[GradeItem],
     scheme: GradingScheme,
     *,
-    zone: str,
     today: date | None,
 ) -> tuple[SchoolTerm, ...]:
     """Return the terms of each school year in which a course has an item or a term's weight.
@@ -47,11 +46,11 @@ def select_course_terms(
     if not terms:
         return ()
     visible = [item for item in items if item.is_visible]
-    years = {term.year for item in visible if (term := item.find_term(terms, zone))}
+    years = {term.year for item in visible if (term := item.find_term(terms))}
     if scheme.weighted_by_term:
         years |= {term.year for term in terms if scheme.term_weight(term.id)}
     if not years and today is not None:
-        latest = max([today, *filter(None, (item.due_day(zone) for item in visible))])
+        latest = max([today, *filter(None, (item.due_day for item in visible))])
         remaining = [term for term in terms if term.last_day >= latest]
         years = {term.year for term in remaining[:1]}
     return tuple(term for term in terms if term.year in years)

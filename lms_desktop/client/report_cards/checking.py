@@ -22,7 +22,7 @@ from lms_desktop.school.report_cards.cards import (
     CardSeal,
     ReportCard,
     find_seal,
-    list_later_seals,
+    list_seals,
 )
 from lms_desktop.trust.grade_reports import GradeReport
 from lms_desktop.trust.item_encryption import decrypt_item
@@ -69,6 +69,7 @@ class CardCheck:
     group: str = ""
     term: int = 0
     term_name: str = ""
+    signed: int = 0
 
     @property
     def message(self) -> str:
@@ -94,10 +95,17 @@ def open_seal(row: RecordRow) -> CardSeal | None:
         return None
 
 
-async def list_later_codes(query: RunQuery, student: int, term: int, position: int) -> list[int]:
-    """Return the codes of a student's cards for a term that were sealed after a log index, oldest first."""
-    rows = await query(list_later_seals, student, position)
-    return [row.slot for row in rows if (seal := open_seal(row)) and seal.term == term]
+def _signing_time(row: RecordRow, seal: CardSeal) -> int:
+    """A seal cannot claim a time after it was committed, so another can always replace it."""
+    return min(seal.signed, row.timestamp)
+
+
+async def find_current_seal(query: RunQuery, student: int, term: int) -> RecordRow | None:
+    """Return the seal of the card that any tutor group signed last for a student and term."""
+    seals = [(row, open_seal(row)) for row in await query(list_seals, student)]
+    times = {row.item: _signing_time(row, seal) for row, seal in seals if seal and seal.term == term}
+    rows: list[RecordRow] = [row for row, _seal in seals if row.item in times]
+    return max(rows, key=lambda row: (times[row.item], row.position), default=None)
 
 
 def parse_code(text: str) -> int:
@@ -121,9 +129,10 @@ async def check_code(query: RunQuery, code: int) -> CardCheck:
     (student,) = await query(get_person_keys, row.student)
     (course,) = await query(get_course, row.course, row.author)
     term_name = next((term.full_name for term in await query(list_terms) if term.id == seal.term), "")
-    is_replaced = bool(await list_later_codes(query, row.student, seal.term, row.position))
-    verdict = CardVerdict.REPLACED if is_replaced else CardVerdict.GENUINE
-    return CardCheck(verdict, row, student.name, course.content.title, seal.term, term_name)
+    current = await find_current_seal(query, row.student, seal.term)
+    verdict = CardVerdict.GENUINE if current and current.slot == code else CardVerdict.REPLACED
+    signed = _signing_time(row, seal)
+    return CardCheck(verdict, row, student.name, course.content.title, seal.term, term_name, signed)
 
 
 async def check_file(query: RunQuery, data: bytes) -> CardCheck:

@@ -1,22 +1,24 @@
 """What a tutor group has received for a term, and which of its cards are signed, out of date or released."""
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.errors import InvalidInputError, UpdateRequiredError
+from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.records import LoadedRecord, delete_records, load_records, save_record
-from lms_desktop.client.report_cards.checking import list_later_codes
+from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.report_cards.drafts import DraftStore, ReportText, too_long_error
 from lms_desktop.client.report_cards.figures import load_attendance_counts, term_end
+from lms_desktop.client.report_cards.issuing import find_replaced
 from lms_desktop.client.report_cards.tutor_groups import instructor_names
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.terms import SchoolTerm
-from lms_desktop.school.records import get_records, list_records
+from lms_desktop.school.records import RecordRow, get_records, list_records
 from lms_desktop.school.report_cards.cards import (
     MAX_SUBJECTS,
     CardSubject,
@@ -56,11 +58,16 @@ class ClassSubject:
 
 @dataclass(frozen=True, slots=True)
 class SubjectCell:
-    """One student's entry for one course. It is missing if there is no `report`."""
+    """One student's entry for one course. It is missing if there is no `report`.
+
+    Attributes:
+        has_conflict: `report` replaced a different one by a colleague, which its author had not seen.
+    """
 
     report: TermReport | None = None
     author_name: str = ""
     is_unreadable: bool = False
+    has_conflict: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,8 +77,7 @@ class CardLine:
     Attributes:
         cells: By course.
         card: The last card that was signed.
-        is_sealed: Its seal is the student's newest for the term. If not, signing it was interrupted, or a
-            colleague signed another at the same time.
+        seal: That of the student's current card for the term, which may be another tutor group's.
         is_visible: The student can see it, or an earlier card.
         can_sign: False if the student has left the tutor group, or it is archived.
     """
@@ -80,13 +86,18 @@ class CardLine:
     cells: Mapping[int, SubjectCell]
     attendance: AttendanceCounts
     card: LoadedRecord[ReportCard] | None
-    is_sealed: bool
+    seal: RecordRow | None
     is_visible: bool
     can_sign: bool
 
     @property
     def student(self) -> int:
         return self.tutee.student
+
+    @property
+    def is_sealed(self) -> bool:
+        """Whether `card` is the current one. If not, signing was interrupted or another card replaced it."""
+        return self.card is not None and self.seal is not None and self.seal.slot == self.card.content.code
 
     @property
     def missing(self) -> list[int]:
@@ -100,7 +111,7 @@ class CardSheet:
 
     Attributes:
         subjects: By course, in the order of their titles.
-        warning: What the tutor group's own attendance leaves out.
+        warning: What the tutor group's own attendance leaves out, and which grades conflict.
     """
 
     school: str
@@ -142,6 +153,12 @@ class CardSheet:
         if unreadable := [self.subjects[key].title for key, cell in line.cells.items() if cell.is_unreadable]:
             text = _("The grade from {courses} cannot be opened. Ask for it to be issued again.")
             return text.format(courses=", ".join(unreadable))
+        if line.seal and line.seal.course != self.course.course and (line.missing or not line.cells):
+            text = _(
+                "{name} has already signed a card for this term in another tutor group. To replace it, ask "
+                "every teacher to issue their grade again."
+            )
+            return text.format(name=line.seal.author_name)
         if self.comments.rival(line.student):
             return _("There are two versions of the comment. Choose one.")
         if len(self.comment(line).cleaned().comment) > MAX_COMMENT_LENGTH:
@@ -179,9 +196,33 @@ async def _load_cells(
         await session.decryptor.require_current_app()
     for row, report in zip(rows, reports, strict=True):
         readable = report if isinstance(report, TermReport) else None
-        cells[row.student][row.course] = SubjectCell(readable, row.author_name, readable is None)
+        has_conflict = row.conflicting and await _has_conflict(session, course, row)
+        cells[row.student][row.course] = SubjectCell(
+            readable, row.author_name, readable is None, has_conflict
+        )
         titles[row.course] = received[row.item]
     return cells, titles
+
+
+async def _has_conflict(session: Session, course: int, newest: RecordRow) -> bool:
+    """Compare the versions of a report that were issued to the tutor group `course`."""
+    address = (newest.course, 0, newest.student, newest.slot)
+    versions = await session.query(list_records, TermReport.TYPE, 0, *address, history=True)
+    rows = await session.query(get_records, tuple(row.item for row in versions), course)
+    reports = zip(rows, await session.decryptor.decrypt_all_as_staff(rows, TermReport), strict=True)
+    readable = [LoadedRecord(row, report) for row, report in reports if isinstance(report, TermReport)]
+    return find_replaced(readable) is not None
+
+
+def _describe_conflicts(lines: Sequence[CardLine], titles: Mapping[int, str]) -> str:
+    names = [
+        _("{name} ({course})").format(name=line.tutee.name, course=titles[course])
+        for line in lines
+        for course, cell in line.cells.items()
+        if cell.has_conflict
+    ]
+    text = _("Two teachers issued different grades for {names}. Ask them to choose one before you sign.")
+    return text.format(names=summarize_names(names)) if names else ""
 
 
 async def load_card_sheet(
@@ -212,7 +253,7 @@ async def load_card_sheet(
     }
     versions = await session.query(list_records, ReportCard.TYPE, 0, course, slot=term.id, history=True)
     visible = {version.student for version in versions if version.is_released}
-    attendance, warning = await load_attendance_counts(session, course=course, term=term)
+    attendance, disputes = await load_attendance_counts(session, course=course, term=term)
     lines = []
     for tutee in await session.query(list_tutees, course):
         card = cards.get(tutee.student)
@@ -225,7 +266,7 @@ async def load_card_sheet(
                 cells=own,
                 attendance=attendance.get(tutee.student, AttendanceCounts()),
                 card=card,
-                is_sealed=card is not None and await _is_sealed(session, card),
+                seal=await find_current_seal(session.query, tutee.student, term.id),
                 is_visible=tutee.student in visible,
                 can_sign=tutee.tutor_group == course,
             )
@@ -235,6 +276,7 @@ async def load_card_sheet(
         key: ClassSubject(key, titles[key], await instructor_names(session, key), key not in skipped)
         for key in sorted(taken, key=lambda key: (titles[key].casefold(), key))
     }
+    warning = " ".join(filter(None, (disputes, _describe_conflicts(lines, titles))))
     return CardSheet(session.school, row, term, subjects, tuple(lines), comments, warning)
 
 
@@ -251,11 +293,6 @@ async def find_last_term(session: Session, course: int) -> int | None:
         return None
     rows = await session.query(list_records, ReportCard.TYPE, 0, course)
     return rows[-1].slot if rows else None
-
-
-async def _is_sealed(session: Session, card: LoadedRecord[ReportCard]) -> bool:
-    codes = await list_later_codes(session.query, card.row.student, card.row.slot, card.row.position)
-    return codes[-1:] == [card.content.code]
 
 
 async def set_subject_expected(session: Session, *, course: int, subject: int, is_expected: bool) -> None:

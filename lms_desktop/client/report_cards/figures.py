@@ -37,9 +37,11 @@ def term_end(term: SchoolTerm, zone: str) -> int:
 
 
 def term_to_report(terms: Sequence[SchoolTerm], now: int, zone: str) -> SchoolTerm:
-    """Return the last term that is at least half over at `now` (Unix ms), or else the first."""
+    """Return the current school year's last term that is half over at `now` (Unix ms), or else its first."""
     today = to_local(now, zone).date().toordinal()
-    return next((term for term in reversed(terms) if term.first + term.last <= 2 * today), terms[0])
+    year = next((term for term in reversed(terms) if term.first <= today), terms[0]).year
+    current = [term for term in terms if term.year == year]
+    return next((term for term in reversed(current) if term.first + term.last <= 2 * today), current[0])
 
 
 def year_so_far(book: Gradebook, term: SchoolTerm, now: int) -> Gradebook:
@@ -61,8 +63,8 @@ def year_so_far(book: Gradebook, term: SchoolTerm, now: int) -> Gradebook:
 
 
 def _is_in_later_break(book: Gradebook, item: GradeItem, term: SchoolTerm) -> bool:
-    day = item.due_day(book.zone)
-    return day is not None and day > term.last_day and item.find_term(book.terms, book.zone) is None
+    day = item.due_day
+    return day is not None and day > term.last_day and item.find_term(book.terms) is None
 
 
 def _counts(summary: AttendanceSummary) -> AttendanceCounts:

@@ -12,14 +12,14 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.book import Gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
-from lms_desktop.client.records import LoadedRecord, delete_records, load_records, prepare_save
+from lms_desktop.client.records import LoadedRecord, delete_versions, load_records, prepare_save
 from lms_desktop.client.report_cards.drafts import (
     DraftStore,
     ReportText,
     RivalText,
     too_long_error,
 )
-from lms_desktop.client.report_cards.figures import calculate_figures, load_figures
+from lms_desktop.client.report_cards.figures import calculate_figures, load_figures, term_end
 from lms_desktop.client.report_cards.tutor_groups import describe_tutor_group
 from lms_desktop.client.report_cards.wording import format_attendance, format_reported
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -32,6 +32,7 @@ from lms_desktop.school.report_cards.term_reports import (
     TermDraft,
     TermFigures,
     TermReport,
+    list_term_students,
 )
 from lms_desktop.school.report_cards.tutor_groups import TuteeRow, list_tutees
 
@@ -52,6 +53,7 @@ class TermLine:
     """One student's term grade.
 
     Attributes:
+        is_expected: They took the course at the end of the term.
         figures: The current ones. None if one of the student's grades cannot be decrypted.
         issued: The report that the tutor group has.
         replaced: A colleague's report that `issued` replaced unseen.
@@ -59,6 +61,7 @@ class TermLine:
     """
 
     tutee: TuteeRow
+    is_expected: bool
     figures: TermFigures | None
     issued: LoadedRecord[TermReport] | None
     replaced: LoadedRecord[TermReport] | None
@@ -74,6 +77,13 @@ class TermLine:
         if self.queued:
             return self.queued[1]
         return self.issued.content if self.issued else None
+
+    @property
+    def latest_id(self) -> int | None:
+        """The ID of `latest`."""
+        if self.queued:
+            return self.queued[0]
+        return self.issued.row.item if self.issued else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,12 +148,12 @@ class TermSheet:
         return IssueState.WAITING if line.queued else IssueState.ISSUED
 
     def due_lines(self) -> list[TermLine]:
-        """Return what "Issue all" sends: out-of-date grades, and current students who have none."""
+        """Return what "Issue all" sends: out-of-date grades, and the expected ones that are not issued."""
         return [
             line
             for line in self.lines
             if self.state(line) is IssueState.OUT_OF_DATE
-            or (self.state(line) is IssueState.NOT_ISSUED and line.tutee.is_enrolled)
+            or (self.state(line) is IssueState.NOT_ISSUED and line.is_expected)
         ]
 
 
@@ -169,7 +179,7 @@ def _queue_name(course: int, term: int, student: int) -> str:
     return f"{TermReport.TYPE}/{course}/{term}/{student}"
 
 
-def _find_replaced(versions: Sequence[LoadedRecord[TermReport]]) -> LoadedRecord[TermReport] | None:
+def find_replaced(versions: Sequence[LoadedRecord[TermReport]]) -> LoadedRecord[TermReport] | None:
     """Return the colleague's report that the last version replaced unseen, unless both say the same."""
     if not versions or not versions[-1].row.conflicting:
         return None
@@ -178,10 +188,28 @@ def _find_replaced(versions: Sequence[LoadedRecord[TermReport]]) -> LoadedRecord
     return other if other and other.content != newest.content else None
 
 
+async def _load_versions(
+    session: Session, course: int, term: SchoolTerm
+) -> defaultdict[int, list[LoadedRecord[TermReport]]]:
+    """Return the kept versions of a term's reports by student, oldest first."""
+    versions = defaultdict(list)
+    for record in await load_records(session, TermReport, course=course, slot=term.id, history=True):
+        versions[record.row.student].append(record)
+    return versions
+
+
+async def _list_expected(
+    session: Session, course: int, term: SchoolTerm, tutees: Sequence[TuteeRow]
+) -> set[int]:
+    """A course that was set up after the term reports on its current students."""
+    rows = await session.query(list_term_students, course, term_end(term, session.zone))
+    return {row.student for row in rows} or {row.student for row in tutees if row.is_enrolled}
+
+
 async def load_term_sheet(
     session: Session, *, course: int, term: SchoolTerm, drafts: DraftStore | None = None
 ) -> TermSheet:
-    """Load the grades of a course's students, and of former ones who have a total or a text in the term.
+    """Load the grades of a course's students, and of former ones who took it or have a total in the term.
 
     Args:
         drafts: The store of an earlier sheet of this term, which has what is being typed.
@@ -200,25 +228,24 @@ async def load_term_sheet(
         row.student: await find_queued_edit(session, _queue_name(course, term.id, row.student), TermReport)
         for row in tutees
     }
-    versions = defaultdict(list)
-    for record in await load_records(session, TermReport, course=course, slot=term.id, history=True):
-        versions[record.row.student].append(record)
+    versions = await _load_versions(session, course, term)
+    expected = await _list_expected(session, course, term, tutees)
     lines = []
     for row in sorted(tutees, key=lambda row: not row.is_enrolled):
         own = versions[row.student]
         current = figures.students.get(row.student)
         has_total = current is not None and current.term.percent is not None
-        if row.is_enrolled or has_total or own or drafts.text(row.student):
-            lines.append(
-                TermLine(row, current, own[-1] if own else None, _find_replaced(own), queued[row.student])
-            )
+        is_expected = row.student in expected
+        if row.is_enrolled or is_expected or has_total or own or drafts.text(row.student):
+            issued = own[-1] if own else None
+            lines.append(TermLine(row, is_expected, current, issued, find_replaced(own), queued[row.student]))
     groups = {line.tutee.tutor_group for line in lines} - {0}
     recipients = {group: await describe_tutor_group(session, group) for group in sorted(groups)}
     return TermSheet(figures.course, term, tuple(lines), drafts, recipients, figures.warnings)
 
 
 async def count_outdated(session: Session, book: Gradebook) -> dict[SchoolTerm, int]:
-    """Count, by term, the issued grades whose figures differ from a fully loaded gradebook of the year."""
+    """Count, by term, the issued grades that conflict, or differ from the year's fully loaded gradebook."""
     if not (book.terms and book.course.is_staff) or book.course.archived:
         return {}
     records = await load_records(session, TermReport, course=book.course.course, skip_locked=True)
@@ -226,12 +253,22 @@ async def count_outdated(session: Session, book: Gradebook) -> dict[SchoolTerm, 
         book = await load_gradebook(session, course=book.course.course)
     counts = {}
     for term in book.terms:
-        if issued := {own.row.student: own.content.figures for own in records if own.row.slot == term.id}:
-            current = (await calculate_figures(session, book, term)).students
-            counts[term] = sum(
-                current.get(student, figures) != figures for student, figures in issued.items()
-            )
-    return {term: count for term, count in counts.items() if count}
+        issued = [record for record in records if record.row.slot == term.id]
+        if issued and (students := await _find_outdated(session, book, term, issued)):
+            counts[term] = len(students)
+    return counts
+
+
+async def _find_outdated(
+    session: Session, book: Gradebook, term: SchoolTerm, issued: Sequence[LoadedRecord[TermReport]]
+) -> set[int]:
+    current = (await calculate_figures(session, book, term)).students
+    reported = {record.row.student: record.content.figures for record in issued}
+    students = {student for student, figures in reported.items() if current.get(student, figures) != figures}
+    if any(record.row.conflicting for record in issued):
+        versions = await _load_versions(session, book.course.course, term)
+        students |= {student for student, own in versions.items() if find_replaced(own)}
+    return students
 
 
 async def issue_reports(session: Session, sheet: TermSheet, lines: Sequence[TermLine]) -> BatchResult:
@@ -282,13 +319,14 @@ async def _prepare(
 async def withdraw_reports(
     session: Session, sheet: TermSheet, lines: Sequence[TermLine]
 ) -> list[WriteResult]:
-    """Withdraw these students' issued grades. Their comments stay as drafts, and signed cards are unchanged.
+    """Withdraw these students' issued or waiting grades. Comments stay as drafts. Signed cards stay too.
 
     Raises:
         CommandRejectedError: The course is archived.
     """
     for line in lines:
-        if line.issued and sheet.drafts.text(line.student) is None:
+        if line.latest and sheet.drafts.text(line.student) is None:
             sheet.drafts.edit(line.student, sheet.text(line))
     await sheet.drafts.save()
-    return await delete_records(session, [line.issued.row for line in lines if line.issued])
+    items = [line.latest_id for line in lines if line.latest_id]
+    return await delete_versions(session, TermReport.TYPE, sheet.course.course, items)

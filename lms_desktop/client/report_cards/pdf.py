@@ -17,6 +17,8 @@ from lms_desktop.i18n import _
 from lms_desktop.school.report_cards.cards import CardSubject, CardText
 from lms_desktop.system.limited_process import ResourceLimitError
 
+SIZE_STEP = 16_384
+"""Every computer sees a file's size, in which a line about absences would show. PDFs are padded to this."""
 _TABLE = '<table width="100%" cellspacing="0" cellpadding="0">'
 _LEFT = 'dir="ltr" align="left"'
 
@@ -49,7 +51,14 @@ async def render_card(text: CardText, code: int, signer: str, signed: int, zone:
             ),
             hint=_("Use another computer, or have them removed from the comment."),
         )
-    return pages.pdf
+    return _pad(pages.pdf)
+
+
+def _pad(pdf: bytes) -> bytes:
+    """Insert a comment after the trailer, where it moves no object."""
+    end = pdf.rindex(b"startxref")
+    spaces = -(len(pdf) + len(b"%\n")) % SIZE_STEP
+    return pdf[:end] + b"%" + b" " * spaces + b"\n" + pdf[end:]
 
 
 def _isolate(text: str) -> str:

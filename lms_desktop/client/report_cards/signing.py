@@ -93,7 +93,7 @@ async def _store_card(
         session, card, course=course, student=line.student, slot=sheet.term.id, replaces=replaces
     )
     (row,) = await session.query(get_records, (await commit(session, sent),))
-    seal = CardSeal(sheet.term.id, hashlib.sha256(file).digest())
+    seal = CardSeal(sheet.term.id, hashlib.sha256(file).digest(), card.signed)
     await commit(
         session, await save_record(session, seal, course=course, student=line.student, slot=card.code)
     )

@@ -68,6 +68,7 @@ class LessonChange(RecordContent):
         N_("Attendance"), Changes.ATTENDANCE, versions=MAX_SAVES_PER_LESSON, max_slots=MAX_LESSONS, since=2
     )
     MERGED = True
+    OUTLIVES_AUTHOR = True
 
     action: LessonAction
     seen: Numbers

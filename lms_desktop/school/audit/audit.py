@@ -11,6 +11,8 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits, outcomes
+from lms_desktop.school.courses.overrides import Override
+from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.home_access.devices import DeviceGrant, ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -22,7 +24,7 @@ from lms_desktop.school.people.erasures import (
 )
 from lms_desktop.school.people.people import PersonAdd, PersonRename, Role, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.records import RECORD_KINDS, record_label
+from lms_desktop.school.records import RECORD_KINDS, RECORD_TYPES, record_label
 from lms_desktop.school.rules import (
     COMMAND_SPECS,
     CommandContext,
@@ -297,6 +299,7 @@ def find_fork_evidence(db: Database, since: int) -> int | None:
 
 
 _NAME_KINDS = f"{PersonAdd.KIND}, {PersonRename.KIND}"
+_GRADING_KINDS = f"{GradeDraft.KIND}, {GradeCorrect.KIND}, {GradeFile.KIND}, {Override.KIND}"
 _CONTENT = """
 SELECT position, max(kind) AS kind, max(size) AS size, max(own) AS own FROM (
     SELECT position, command AS kind, coalesce(size, 0) AS size, 1 AS own FROM school_items
@@ -307,8 +310,10 @@ SELECT position, max(kind) AS kind, max(size) AS size, max(own) AS own FROM (
     UNION ALL SELECT position, kind, 0, kind IN (10, 100, 166, 181, 200, 201, 301, 470, 582, 583)
         FROM school_audit WHERE author = :person AND kind IN ({kinds}) AND kind NOT IN ({naming})
     UNION ALL SELECT position, kind, 0, 0 FROM school_audit -- scheduled items, published by a machine
-        WHERE person = :person AND kind IN (60, 80, 220))
+        WHERE person = :person AND kind IN (60, 80, 220)) c
 WHERE position NOT IN (SELECT position FROM school_erased)
+    AND (own OR (kind NOT IN ({grading}) AND NOT EXISTS (
+        SELECT 1 FROM school_items i WHERE i.position = c.position AND i.type IN ({results}))))
 GROUP BY position ORDER BY position
 """
 
@@ -318,9 +323,15 @@ def list_erasable_entries(db: Database, person: int) -> list[ErasableEntryRow]:
     """Return the unerased entries by or about a person, including their rejected commands.
 
     Names are listed by `list_name_entries`. Overrides about the person are omitted, because their subject is
-    encrypted.
+    encrypted. The grades, attendance and other results that a teacher entered belong to their students, and
+    are omitted too.
     """
-    sql = _CONTENT.format(kinds=_erasable_kinds_sql(), naming=_NAME_KINDS)
+    results = ", ".join(
+        f"'{name}'" for name, kind in RECORD_TYPES.items() if kind.POLICY.per_student or kind.OUTLIVES_AUTHOR
+    )
+    sql = _CONTENT.format(
+        kinds=_erasable_kinds_sql(), naming=_NAME_KINDS, grading=_GRADING_KINDS, results=results
+    )
     return fetch_rows(ErasableEntryRow, db.execute(sql, {"person": person}))
 
 

@@ -28,6 +28,7 @@ class CourseScheme(RecordContent):
 
     TYPE = "grading-scheme"
     REMOTE = True
+    OUTLIVES_AUTHOR = True
     POLICY = RecordPolicy(
         label=N_("Grading scheme"),
         changes=Changes.GRADES,
@@ -38,6 +39,41 @@ class CourseScheme(RecordContent):
     )
 
     scheme: GradingScheme
+
+
+class SchemeConflictClosed(RecordContent):
+    """An instructor has restored or dismissed the replaced version of the scheme whose ID is the slot."""
+
+    TYPE = "scheme-conflict-closed"
+    POLICY = RecordPolicy(N_("Review of a grading scheme"), Changes.GRADES, versions=1, since=2)
+    OUTLIVES_AUTHOR = True
+
+
+class SchemeVersionRow(Row):
+    """A version of a course's scheme.
+
+    Attributes:
+        replaces: The version that its author edited, or None for the default scheme.
+        conflicting: As in `RecordRow`.
+        is_closed: It has a `SchemeConflictClosed`.
+    """
+
+    item: int
+    replaces: int | None
+    conflicting: bool
+    is_closed: bool
+
+
+@query
+def list_scheme_versions(db: Database, course: int) -> list[SchemeVersionRow]:
+    """Return the kept versions of a course's scheme, in log order."""
+    sql = """
+        SELECT d.item, d.replaces, d.conflicting, EXISTS (
+            SELECT 1 FROM school_records c WHERE c.course = d.course AND c.type = :closed
+                AND c.assignment = 0 AND c.student = 0 AND c.slot = d.item) AS is_closed
+        FROM school_records d WHERE d.course = :course AND d.type = :type ORDER BY d.position"""
+    arguments = {"course": course, "type": CourseScheme.TYPE, "closed": SchemeConflictClosed.TYPE}
+    return fetch_rows(SchemeVersionRow, db.execute(sql, arguments))
 
 
 class LateDefaultRow(Row):
@@ -61,6 +97,7 @@ class ManualColumn(RecordContent):
 
     TYPE = "manual-column"
     REMOTE = True
+    OUTLIVES_AUTHOR = True
     POLICY = RecordPolicy(
         label=N_("Gradebook column"),
         changes=Changes.GRADES,

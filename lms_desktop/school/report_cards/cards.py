@@ -108,6 +108,7 @@ class CardSeal(RecordContent):
     """Public proof that a tutor group signed the card whose code is the slot.
 
     ``sha256`` is of the whole file, which has a random ID, so it cannot confirm a guess of the grades.
+    ``signed`` orders a student's cards, because a disaster recovery can restore seals in another order.
     """
 
     TYPE = "card-seal"
@@ -123,6 +124,7 @@ class CardSeal(RecordContent):
 
     term: Number
     sha256: Hash
+    signed: Timestamp
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
@@ -136,6 +138,7 @@ class SubjectWithoutReports(RecordContent):
 
     TYPE = "subject-without-reports"
     POLICY = RecordPolicy(N_("Course without term grades"), Changes.GRADES, versions=1, since=2)
+    OUTLIVES_AUTHOR = True
 
 
 _LIVE = "d.type = :type AND ei.staff_wrapped_key <> x'00'"
@@ -150,31 +153,26 @@ def find_seal(db: Database, code: int) -> list[RecordRow]:
     return fetch_rows(RecordRow, db.execute(sql, arguments))
 
 
-def _own_records_sql(condition: str) -> str:
-    return f"""{RECORDS_SQL}
+def _list_own_records(db: Database, record_type: str, student: int, recipient: int) -> list[RecordRow]:
+    """Return the versions about a student, in any course, that `recipient` has a key to, in log order."""
+    sql = f"""{RECORDS_SQL}
         WHERE d.course IN (SELECT course FROM school_enrolments WHERE student = :student)
-            AND {_LIVE} AND d.assignment = 0 AND d.student = :student AND {condition}
+            AND {_LIVE} AND d.assignment = 0 AND d.student = :student AND er.key NOT NULL
         ORDER BY d.position"""
+    arguments = {"type": record_type, "student": student, "recipient": recipient, "group": 0}
+    return fetch_rows(RecordRow, db.execute(sql, arguments))
 
 
 @query
-def list_later_seals(db: Database, student: int, position: int) -> list[RecordRow]:
-    """Return a student's seals after a log index, from any tutor group, in log order."""
-    arguments = {
-        "type": CardSeal.TYPE,
-        "student": student,
-        "position": position,
-        "recipient": EVERYONE,
-        "group": 0,
-    }
-    return fetch_rows(RecordRow, db.execute(_own_records_sql("d.position > :position"), arguments))
+def list_seals(db: Database, student: int) -> list[RecordRow]:
+    """Return a student's seals from every tutor group, in log order."""
+    return _list_own_records(db, CardSeal.TYPE, student, EVERYONE)
 
 
 @query(remote=Remote("student", scoped=False))  # A student keeps the cards of former tutor groups.
 def list_released_cards(db: Database, student: int) -> list[RecordRow]:
     """Return the card that was last signed for each term, among those released to a student, in log order."""
-    arguments = {"type": ReportCard.TYPE, "student": student, "recipient": student, "group": 0}
-    rows = fetch_rows(RecordRow, db.execute(_own_records_sql("er.key NOT NULL"), arguments))
+    rows = _list_own_records(db, ReportCard.TYPE, student, student)
     newest = {row.slot: row for row in rows}
     return [row for row in rows if newest[row.slot] is row]
 

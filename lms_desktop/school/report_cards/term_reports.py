@@ -145,8 +145,33 @@ def list_received_reports(db: Database, course: int, term: int) -> list[Received
     return fetch_rows(ReceivedReportRow, db.execute(sql, arguments))
 
 
+_TAKES_COURSE_SQL = """(
+    ((e.active OR e.timestamp >= :end) AND NOT EXISTS (SELECT 1 FROM school_absences b
+        WHERE b.course = e.course AND b.student = e.student AND b.left_at < :end AND b.joined_at >= :end))
+    OR (e.active AND NOT EXISTS (SELECT 1 FROM school_enrolments o
+        CROSS JOIN school_absences b ON b.course = o.course AND b.student = o.student
+        WHERE o.student = e.student AND b.joined_at < :end)))"""
+"""The enrolment ``e`` counts for the term that ends at ``:end``. See `list_term_students`."""
+
+
+class TermStudentRow(Row):
+    """A student on whom a course should report."""
+
+    student: int
+
+
+@query
+def list_term_students(db: Database, course: int, term_end: int) -> list[TermStudentRow]:
+    """Return those who took a course just before `term_end` (Unix ms), or take it now if that is to come.
+
+    A student who had no course at all by then was entered into the app late, so their current courses count.
+    """
+    sql = f"SELECT e.student FROM school_enrolments e WHERE e.course = :course AND {_TAKES_COURSE_SQL}"
+    return fetch_rows(TermStudentRow, db.execute(sql, {"course": course, "end": term_end}))
+
+
 class ExpectedReportRow(Row):
-    """A course that a student of a tutor group takes."""
+    """A course that should report on a student of a tutor group."""
 
     student: int
     course: int
@@ -155,20 +180,17 @@ class ExpectedReportRow(Row):
 
 @query
 def list_expected_reports(db: Database, course: int, term_end: int) -> list[ExpectedReportRow]:
-    """Return the courses that should report on the students of the tutor group `course`.
+    """Return the courses whose `list_term_students` include students of the tutor group `course`.
 
-    These are their current courses, except tutor groups, those that were archived before `term_end` (Unix ms)
-    and those that they joined after it. If they also joined the tutor group after it, the school was entered
-    into the app late, and the dates of enrolment are ignored.
+    Tutor groups are left out, as are courses that were archived before `term_end` (Unix ms).
     """
-    sql = """
+    sql = f"""
         SELECT e.student, e.course, r.title FROM school_enrolments own
-        CROSS JOIN school_enrolments e ON e.student = own.student AND e.active
+        CROSS JOIN school_enrolments e ON e.student = own.student
         CROSS JOIN school_courses c ON c.course = e.course
         CROSS JOIN school_revisions r ON r.revision = c.revision
         WHERE own.course = :course AND own.active AND e.course <> :course
             AND e.course NOT IN (SELECT course FROM school_tutor_groups)
-            AND (NOT c.archived OR c.archived_at >= :end)
-            AND (e.timestamp < :end OR own.timestamp >= :end)
+            AND (NOT c.archived OR c.archived_at >= :end) AND {_TAKES_COURSE_SQL}
         ORDER BY e.student, e.course"""
     return fetch_rows(ExpectedReportRow, db.execute(sql, {"course": course, "end": term_end}))

@@ -121,7 +121,8 @@ class ErasePersonDialog(_EraseDialog):
         )
         self.add(self._build_summary())
         if content.published:
-            self.add(self.published)
+            kept = _("The grades, attendance and report cards that they entered for students are kept.")
+            self.add(self.published, label(kept, "muted", wrap=True))
         if content.names:
             self.add(self.names)
         self.add(

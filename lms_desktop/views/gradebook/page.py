@@ -33,6 +33,7 @@ from lms_desktop.views.gradebook import dialogs
 from lms_desktop.views.gradebook.grade_transfers import AcceptGradesDialog
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
 from lms_desktop.views.gradebook.headers import ITEM_WIDTH, NAME_WIDTH, ROW_HEIGHT
+from lms_desktop.views.gradebook.scheme_conflict import SchemeConflictBanner
 from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
 from lms_desktop.views.gradebook.terms import PeriodSelector
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -117,6 +118,7 @@ class GradebookPage(Page, PlaceKeeper):
             _("Review"), "gradebook.outdated", on_click=lambda: self._open_term_grades(self._outdated_term)
         )
         self._outdated = Banner("", "warning", review)
+        self._conflict = SchemeConflictBanner(self)
         self._review = button(_("Review offers"), "gradebook.offers")
         self._offers = Banner("", "accent", self._review)
         self._empty = Card(
@@ -138,6 +140,7 @@ class GradebookPage(Page, PlaceKeeper):
                     header,
                     grid,
                     legend,
+                    self._conflict,
                     self._outdated,
                     self._undecided,
                     self._offers,
@@ -244,6 +247,7 @@ class GradebookPage(Page, PlaceKeeper):
             action.setVisible(course.is_staff and not course.archived)
         self._start_loading(loader)
         await self._load_offers()
+        await self._conflict.load(book)
 
     def _show_terms(self, book: Gradebook) -> None:
         self._period.show_terms(book)
@@ -325,8 +329,8 @@ class GradebookPage(Page, PlaceKeeper):
         self._outdated_term = next((term.id for term in counts), None)
         messages = (
             ngettext(
-                "{n} issued grade for {term} is out of date.",
-                "{n} issued grades for {term} are out of date.",
+                "{n} issued grade for {term} is out of date or in conflict.",
+                "{n} issued grades for {term} are out of date or in conflict.",
                 n,
             ).format(n=n, term=term.name)
             for term, n in counts.items()

@@ -54,7 +54,7 @@ class TermField(DropDown):
         self, object_name: str, accessible_name: str, book: Gradebook, item: GradeItem | None
     ) -> None:
         super().__init__(object_name, accessible_name)
-        day = item.due_day(book.zone) if item else None
+        day = item.due_day if item else None
         due_in = next((term for term in book.terms if day and term.contains(day)), None)
         default = (
             _("By due date: {term}").format(term=term_name(book.terms, due_in)) if due_in else _("Not chosen")
@@ -101,7 +101,7 @@ class SchemeTermsEditor(QWidget):
             accessible_name = _("Term of {title}").format(title=item.title)
             choice = self._items[item.id] = TermField(f"scheme.term.{item.id}", accessible_name, book, item)
             choice.setFixedWidth(TERM_WIDTH)
-            day = item.due_day(book.zone)
+            day = item.due_day
             due = label(format_short_date(day) if day else _("No due date"), "small")
             title = ElidedLabel(item.title, "strong") if item in undecided else ElidedLabel(item.title)
             layout.addLayout(hbox(title, due, choice, gap=12, stretch=0))

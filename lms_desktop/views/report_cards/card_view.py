@@ -160,7 +160,7 @@ class CheckCardDialog(Dialog):
         message = check.paper_message if is_paper else check.message
         parts: list[QWidget] = [Banner(message, _TONES.get(check.verdict, "danger"))]
         if check.seal is not None:
-            signing = format_signing(check.seal.author_name, check.seal.timestamp, self._session.zone)
+            signing = format_signing(check.seal.author_name, check.signed, self._session.zone)
             facts = [(_("Student"), check.student), (_("Term"), check.term_name)]
             if card is None:
                 facts += [(_("Class"), check.group), (_("Signature"), signing)]

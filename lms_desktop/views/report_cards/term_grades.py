@@ -283,7 +283,7 @@ class TermGradesPage(Page):
 
     def _confirm_withdraw(self) -> None:
         sheet = self.sheet
-        lines = [line for line in self.table.selected_rows() if line.issued]
+        lines = [line for line in self.table.selected_rows() if line.latest]
         if not lines:
             self.messages.error(InvalidInputError(_("Select a student whose grade is issued.")))
             return
@@ -335,11 +335,17 @@ def _describe_skipped(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
     """Name the students whose grades will not be issued, by reason."""
     names: dict[str, list[str]] = {}
     for line in sheet.lines:
-        if line in lines and sheet.obstacle(line):
-            names.setdefault(sheet.obstacle(line), []).append(line.tutee.name)
-        elif line not in lines and sheet.state(line) is IssueState.CONFLICT:
-            names.setdefault(_("There is a conflict. Select the student to see it."), []).append(
-                line.tutee.name
-            )
+        reason = sheet.obstacle(line) if line in lines else _explain_omission(sheet, line)
+        if reason:
+            names.setdefault(reason, []).append(line.tutee.name)
     text = _("Not for {names}: {reason}")
     return [text.format(names=summarize_names(own), reason=reason) for reason, own in names.items()]
+
+
+def _explain_omission(sheet: TermSheet, line: TermLine) -> str:
+    state = sheet.state(line)
+    if state is IssueState.CONFLICT:
+        return _("There is a conflict. Select the student to see it.")
+    if state is IssueState.NOT_ISSUED and not line.is_expected:
+        return _("They were not in this course at the end of the term. Select them to issue a grade anyway.")
+    return ""

@@ -125,7 +125,8 @@ class StudentPage(Page):
         if standing.concerns:
             text = _("Needs attention: {reasons}").format(reasons=standing.concerns.describe())
             card.body.addWidget(Banner(text, "warning"))
-        card.body.addLayout(FlowLayout(*_build_figures(standing), gap=28, align_left=True))
+        figures = _build_figures(standing, self.context.zone)
+        card.body.addLayout(FlowLayout(*figures, gap=28, align_left=True))
         if counts := _count_marks(standing.attendance or AttendanceSummary()):
             card.body.addWidget(label(counts, "small", wrap=True))
         for problem in _list_problems(standing):
@@ -194,11 +195,11 @@ class StudentPage(Page):
         )
 
 
-def _build_totals(standing: CourseStanding) -> list[QWidget]:
+def _build_totals(standing: CourseStanding, zone: str) -> list[QWidget]:
     book = standing.book
     year = format_total(book.scheme, standing.line.percent)
     figures = [_build_figure(_("Year total") if book.terms else _("Course total"), year)]
-    today = to_local(now_ms(), book.zone).date()
+    today = to_local(now_ms(), zone).date()
     begun = [pair for pair in zip(book.terms, standing.line.terms, strict=True) if pair[0].first_day <= today]
     if begun:  # During the holidays, the term that has just ended is of interest.
         term, total = begun[-1]
@@ -208,10 +209,10 @@ def _build_totals(standing: CourseStanding) -> list[QWidget]:
     return figures
 
 
-def _build_figures(standing: CourseStanding) -> list[QWidget]:
+def _build_figures(standing: CourseStanding, zone: str) -> list[QWidget]:
     """A course without any work, such as a tutor group, has only attendance."""
     has_work = bool(standing.book.items) or standing.line.percent is not None
-    figures = _build_totals(standing) if has_work else []
+    figures = _build_totals(standing, zone) if has_work else []
     attendance = standing.attendance
     if attendance is not None and (attendance.marked or attendance.unresolved):
         figures.append(_build_figure(_("Attendance"), format_percent(attendance.percent)))

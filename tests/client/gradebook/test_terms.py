@@ -26,6 +26,7 @@ from lms_desktop.client.gradebook.terms import (
     period_results,
     select_course_terms,
 )
+from lms_desktop.client.report_cards.figures import term_to_report
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.courses import Course, CourseRow
@@ -86,9 +87,7 @@ def make_book(
     ]
     line = GradebookLine(7, "Ann", "ann", (*(cell for _, cell in items), *map(graded, overrides)))
     course = CourseRow(1, 1, Course("History", "", ""), False, 1, True, False, False, 1, 0, len(items))
-    book = Gradebook(
-        course, scheme or GradingScheme(), None, tuple(columns), (line,), terms=(AUTUMN, SPRING), zone=ZONE
-    )
+    book = Gradebook(course, scheme or GradingScheme(), None, tuple(columns), (line,), terms=(AUTUMN, SPRING))
     return changes.apply_edits(book, (), NOW)
 
 
@@ -97,11 +96,17 @@ def totals(book: Gradebook) -> list[int | None]:
     return [period_results(book, term)[7].percent for term in (AUTUMN.id, SPRING.id, None)]
 
 
-def test_a_term_has_its_first_and_last_minute_in_the_schools_zone() -> None:
+def test_a_term_has_its_first_and_last_minute_in_the_zone_of_the_due_date() -> None:
     days = ("2026-08-31 23:59", "2026-09-01 00:00", "2026-12-18 23:59", "2026-12-19 00:00")
     book = make_book(*(work(day, points) for day, points in zip(days, (1, 6, 9, 2), strict=True)))
     assert totals(book) == [7500, None, 4500]
     assert [item.id for item in book.items_without_term] == [1, 4]
+
+
+def test_reports_start_with_the_term_that_is_ending_but_not_last_years() -> None:
+    days = ("2026-08-01", "2027-01-20", "2027-05-01", "2027-08-01", "2027-09-10")
+    terms = [term_to_report(ALL_TERMS, at(day), ZONE) for day in days]
+    assert terms == [AUTUMN, AUTUMN, SPRING, SPRING, NEXT_AUTUMN]
 
 
 def test_staff_are_asked_until_they_choose_a_term_that_exists_or_none() -> None:
@@ -207,9 +212,7 @@ def test_moving_work_to_another_term_is_previewed_although_the_year_is_the_same(
 def test_a_course_has_the_terms_of_the_years_in_which_it_has_work() -> None:
     def years(*items: Work, today: date | None, scheme: GradingScheme | None = None) -> list[SchoolTerm]:
         columns = [item for item, _cell in items]
-        return list(
-            select_course_terms(ALL_TERMS, columns, scheme or GradingScheme(), zone=ZONE, today=today)
-        )
+        return list(select_course_terms(ALL_TERMS, columns, scheme or GradingScheme(), today=today))
 
     summer = date(2027, 7, 15)
     assert years(work(OCTOBER, 1), today=summer) == [AUTUMN, SPRING]

@@ -299,7 +299,7 @@ def test_a_modified_app_can_neither_read_nor_redirect_reports(classroom: Classro
 
         card, _his = await year.release()
         report = TermReport(club, TermFigures(), "", "")
-        seal = CardSeal(year.term.id, bytes(32))
+        seal = CardSeal(year.term.id, bytes(32), card.signed)
         for author, content, where, slot in (
             (omar, report, classroom.course, year.term.id),
             (eve, replace(report, tutor_group=year.group), classroom.course, year.term.id),

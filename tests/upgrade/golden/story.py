@@ -68,7 +68,12 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, to_local
 from lms_desktop.school.gradebook.grade_transfers import GradeOffer
-from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE, FinalOverride, TermOverride
+from lms_desktop.school.gradebook.gradebook import (
+    FINAL_OVERRIDE,
+    FinalOverride,
+    SchemeConflictClosed,
+    TermOverride,
+)
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
 from lms_desktop.school.machines.machines import list_machines
@@ -529,6 +534,7 @@ class Story:
         await issue_all(self.staff, self.course, term, {self.mia: ReportText("A", "Well argued.")})
         await set_subject_expected(self.staff, course=group, subject=self.course, is_expected=False)
         await release_all(self.staff, group, term, {self.mia: "A good term."})
+        await records.save_record(self.staff, SchemeConflictClosed(), course=group, slot=1)
 
     async def _end_year(self) -> None:
         admin, staff, here = self.admin, self.staff, self.course

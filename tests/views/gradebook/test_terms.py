@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication
 
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store_scheme
+from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import sign_in
@@ -150,3 +153,23 @@ def test_teacher_chooses_terms_and_weights_and_the_student_sees_the_same_totals(
     choose(student, "course_grades.term", "Spring")
     student.wait_for_text("Total: Spring (This year)")
     assert [row.item.title for row in student.page.table.rows.rows] == ["Participation", "Oral"]
+
+
+def test_replaced_term_choices_are_shown_and_restored(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    ines = omar.run(sign_in(omar.school, "ines"))
+    _autumn, spring, _summer = omar.run(define_terms(ines))
+    course = open_gradebook(omar)
+    book = omar.page.table.rows.book
+    item = next(item for item in book.items if item.title == "Participation")
+    omar.run(set_staff(session, course=course, people=(session.person.number, ines.person.number)))
+    omar.run(save_item_rule(ines, course, replace(item.rule, term=spring.id)))
+    omar.run(store_scheme(session, course, replace(book.scheme, missing_as_zero=True), book.scheme_record))
+    omar.wait_for_text("were replaced: Term of Participation.")
+
+    omar.choose_menu_item("gradebook.conflict", "gradebook.conflict.restore")
+    omar.press("grade_changes.ok")
+    omar.wait_until(lambda: "were replaced" not in omar.visible_text())
+    scheme = omar.run(load_scheme(session, course))
+    assert (scheme.rule_for(item.id).term, scheme.missing_as_zero) == (spring.id, True)

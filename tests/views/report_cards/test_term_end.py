@@ -137,7 +137,7 @@ def test_from_the_gradebook_to_the_student(open_app, tmp_path: Path) -> None:
     mia = student.window.session.person.number
     omar.run(mark_lesson(staff, course, LessonKey(omar.run(school_today(staff))), {mia: Mark.ABSENT}))
     go(omar, Route("gradebook", course))
-    omar.wait_for_text("1 issued grade for Autumn is out of date.")
+    omar.wait_for_text("1 issued grade for Autumn is out of date or in conflict.")
     omar.press("gradebook.outdated")
     omar.wait_for_text("1 unexcused absence")
     omar.choose_menu_item("term_grades.more", "term_grades.more.withdraw")

@@ -1,0 +1,240 @@
+"""Term grades and report cards when people, classes and settings change afterwards."""
+
+import asyncio
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme, ScaleStep, TermWeight
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.cohorts import cohorts, year_end
+from lms_desktop.client.courses import course, staff
+from lms_desktop.client.gradebook import editing, grade_transfers
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.settings import save_manual_column
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.records import read_blob
+from lms_desktop.client.recovery import lost_changes, restorer
+from lms_desktop.client.report_cards import checking, figures, issuing, signing
+from lms_desktop.client.report_cards.checking import CardVerdict
+from lms_desktop.client.report_cards.class_cards import CardState
+from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.client.report_cards.issuing import IssueState
+from lms_desktop.client.report_cards.own_cards import load_own_card
+from lms_desktop.client.students.profile import load_student_profile
+from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.cohorts.cohorts import list_cohorts
+from lms_desktop.school.courses.assignments import AssignmentEdit
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.gradebook.gradebook import ManualColumn
+from lms_desktop.school.report_cards.term_reports import ReportedTotal
+from tests.e2e.gradebook.test_gradebook import add_column, paste, set_scheme
+from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.laptop import add_laptop
+from tests.e2e.report_cards.test_report_cards import Year, play, start_year
+from tests.support.attendance import mark_lesson
+from tests.support.orphans import abandoned_history
+from tests.support.polling import eventually
+from tests.support.report_cards import add_tutor_group, issue_all, release_all
+
+
+def test_erasing_teachers_keeps_the_register_the_grades_and_the_cards(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        mia = classroom.students[0]
+        autumn, spring, _summer = year.terms
+        oral = await add_column(classroom)
+        await paste(classroom, "6.99", column=1)
+        await editing.release_manual_grades(omar, course=classroom.course, item=oral)
+        scheme = GradingScheme(
+            rules=(GradeItemRule(oral, term=spring.id),),
+            scale=(ScaleStep("C", 0), ScaleStep("B", 7995)),
+            weighted_by_term=True,
+            term_weights=(TermWeight(autumn.id, 4999), TermWeight(spring.id, 5001)),
+        )
+        await set_scheme(classroom, scheme)
+        today = LessonKey(await school_today(omar))
+        for teacher, number in ((omar, classroom.course), (year.tom, year.group)):
+            await mark_lesson(teacher, number, today, {mia.person.number: Mark.ABSENT})
+        await year.issue()
+        card, _his = await year.release()
+        file = await read_blob(mia, card.blob)
+
+        ana = await year.add_instructor("Ana")
+        for teacher, number in ((omar, classroom.course), (year.tom, year.group)):
+            await staff.set_staff(teacher, course=number, people=(ana.person.number,))
+            person = teacher.person.number
+            content = await erasure.find_personal_content(classroom.admin, person=person)
+            entries = content.own + content.published
+            await erasure.erase(classroom.admin, entries=entries, reason="Left", person=person)
+
+        sheet = await year.grades(ana)
+        assert list(map(sheet.state, sheet.lines)) == 2 * [IssueState.ISSUED]
+        assert sheet.lines[0].figures == card.text.subjects[0].figures
+        later = await figures.load_figures(ana, course=classroom.course, term=spring)
+        # 0.4999 × 90 + 0.5001 × 69.9 = 79.948, which rounds to the lowest B.
+        assert later.students[mia.person.number].year == ReportedTotal(7995, "B")
+        hers = (await year.cards(ana)).lines[0]
+        assert (hers.is_sealed, hers.missing, hers.attendance.absent) == (True, [], 1)
+        assert await load_own_card(mia, year.term.id) == card
+        assert await year.verdict(file) is CardVerdict.GENUINE
+
+    play(classroom, scenario)
+
+
+def test_the_course_that_a_student_took_at_the_terms_end_reports_on_it(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        old = classroom.course
+        mia, yusuf = (student.person.number for student in classroom.students)
+        new = (await course.create_course(omar, Course("Upper set", "", ""))).record_id
+        await course.enrol(omar, course=new, students=(yusuf,))
+        await save_manual_column(omar, course=new, column=ManualColumn("Earlier work", 2000))
+        end = (await omar.status()).timestamp_ms + 1
+
+        await course.enrol(omar, course=new, students=(mia,))
+        for student in (mia, yusuf):
+            await course.unenrol(omar, course=old, student=student)
+        await course.enrol(omar, course=old, students=(yusuf,))
+        await grade_transfers.offer_grades(omar, course=old, student=mia, target=new)
+        transfer = await grade_transfers.open_offer(omar, *await grade_transfers.list_offers(omar))
+        mapping = {transfer.grades[0].item: transfer.book.items[0].id}
+        await grade_transfers.accept_offer(omar, transfer, mapping)
+
+        with patch.object(figures, "from_local", return_value=end):  # The term ended before the moves.
+            assert [set(line.missing) for line in (await year.cards()).lines] == [{old}, {old, new}]
+            for number in (old, new):
+                await issue_all(omar, number, year.term)
+            hers, his = await year.release()
+        assert [(each.title, each.figures and each.figures.term) for each in hers.text.subjects] == [
+            ("Testing", ReportedTotal(9000))
+        ]
+        assert [each.figures is not None for each in his.text.subjects] == [True, True]
+
+    play(classroom, scenario)
+
+
+@pytest.mark.parametrize("has_year_ended", [False, True])
+def test_a_new_tutor_group_does_not_replace_a_card_with_an_incomplete_one(
+    classroom: Classroom, has_year_ended: bool
+) -> None:
+    async def scenario(year: Year) -> None:
+        admin = classroom.admin
+        await year.issue()
+        card, _his = await year.release()
+        mia = classroom.students[0]
+        (old,) = await admin.query(list_cohorts)
+        if has_year_ended:
+            await year_end.end_year(admin, courses=[classroom.course, year.group])
+        await cohorts.save_cohort(admin, title=old.title, cohort=old.cohort, removed=[mia.person.number])
+        ana = await year.add_instructor("Ana")
+        cards = await year.cards(ana, await add_tutor_group(admin, ana, [mia], "Form 9C"))
+        signed = await signing.sign_cards(ana, cards, cards.lines)
+        assert [("Tom has already signed" in why) for _name, why in signed.skipped] == [True]
+
+        mia = await year.reset(mia)
+        await Rewrapper(year.tom).run()
+        assert await load_own_card(mia, year.term.id) == card
+        assert await year.verdict(await read_blob(mia, card.blob)) is CardVerdict.GENUINE
+
+    play(classroom, scenario)
+
+
+def test_changing_the_schools_zone_moves_no_work_to_another_term(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        row = await course.get_assignment(omar, classroom.assignment)
+        content = replace(row.content, due=figures.term_end(year.term, omar.zone) - MINUTE, zone=omar.zone)
+        await omar.send(AssignmentEdit(row.assignment, row.revision, content), label="")
+        await year.issue()
+        with patch.object(omar, "zone", "Pacific/Kiritimati"):
+            sheet = await year.grades()
+        line = sheet.lines[0]
+        assert line.figures is not None
+        assert (sheet.state(line), line.figures.term.percent) == (IssueState.ISSUED, 9000)
+
+    play(classroom, scenario)
+
+
+def test_the_size_of_a_card_does_not_reveal_absences(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        marks = {classroom.students[0].person.number: Mark.ABSENT}
+        await mark_lesson(omar, classroom.course, LessonKey(await school_today(omar)), marks)
+        await year.issue("")
+        hers, his = await year.release()
+        # Only their names, which are public, differ outside the padded part.
+        assert hers.blob.size - his.blob.size == 2 * (len(hers.text.student) - len(his.text.student))
+
+    play(classroom, scenario)
+
+
+def test_the_tutor_is_told_when_two_teachers_issued_different_grades(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        omar = classroom.instructor
+        mia = classroom.students[0].person
+        ana = await year.add_instructor("Ana")
+        await staff.set_staff(omar, course=classroom.course, people=(omar.person.number, ana.person.number))
+        unaware = await year.grades(ana)
+        await issue_all(omar, classroom.course, year.term, {classroom.students[0]: ReportText("A", "")})
+        await issuing.issue_reports(ana, unaware, unaware.lines)  # They agree on Yusuf.
+        assert f"issued different grades for {mia.name} (Testing)." in (await year.cards()).warning
+        book = await load_gradebook(omar, course=classroom.course)
+        assert await issuing.count_outdated(omar, book) == {year.term: 1}
+
+        sheet = await year.grades()
+        await issuing.issue_reports(omar, sheet, sheet.lines[:1])
+        assert (await year.cards()).warning == ""
+        assert await issuing.count_outdated(omar, book) == {}
+
+    play(classroom, scenario)
+
+
+def test_without_a_quorum_marks_show_on_the_student_page_and_a_waiting_grade_can_be_withdrawn(
+    classroom: Classroom,
+) -> None:
+    mia = classroom.students[0].person.number
+
+    async def scenario() -> None:
+        year = await start_year(classroom)
+        await year.issue()
+        await laptop.leave()
+        away = await laptop.restart_offline()
+        today = await school_today(away)
+        for number in (1, 2):
+            sent = await mark_lesson(away, classroom.course, LessonKey(today, number), {mia: Mark.ABSENT})
+            assert sent.is_pending
+        (standing,) = (await load_student_profile(away, mia)).standings
+        assert standing.attendance is not None
+        assert (standing.attendance.absent, standing.concerns.absent) == (2, 2)
+
+        await issue_all(away, classroom.course, year.term)
+        sheet = await year.grades(away)
+        await issuing.withdraw_reports(away, sheet, sheet.lines[:1])
+        await laptop.sync()
+        assert await year.states() == [IssueState.NOT_ISSUED, IssueState.ISSUED]
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_a_card_restored_after_a_recovery_does_not_replace_a_later_one(classroom: Classroom) -> None:
+    async def scenario(year: Year) -> None:
+        await year.issue()
+        async with abandoned_history(classroom):
+            lost, _his = await year.release()
+        year.tom, mia = [await sign_in(classroom.school, name) for name in ("tom", "mia")]
+        await eventually(lambda: lost_changes.count_lost_changes(year.tom))
+        later, _his = await release_all(year.tom, year.group, year.term, {mia: "Corrected."})
+        await restorer.restore_changes(year.tom, (await lost_changes.load_lost_changes(year.tom)).own)
+
+        verdicts = [(await checking.check_code(mia.query, card.code)).verdict for card in (lost, later)]
+        assert verdicts == [CardVerdict.REPLACED, CardVerdict.GENUINE]
+        assert await year.card_states() == 2 * [CardState.RELEASED]
+
+    play(classroom, scenario)
