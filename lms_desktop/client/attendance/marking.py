@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
 from lms_desktop.client.attendance.register import QueuedLessonChange, Register, queued_prefix
-from lms_desktop.client.queued_edits import remember_edit
+from lms_desktop.client.queued_edits import list_queued_edits, remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.school.attendance.attendance import LessonAction, LessonChange, Mark, StudentMark
@@ -85,6 +85,7 @@ async def load_unsaved_sheets(session: Session, register: Register) -> dict[Less
     """Return the course's marks on this computer that were never saved, or whose save was rejected."""
     course = register.course
     async with session.attendance_lock:
+        await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)  # Deletes settled ones.
         await _settle_sent_sheets(session, course)
         kept = await session.local_autosaves.load_all(_autosave_prefix(course), MarkSheet)
     return {sheet.key: sheet.without_erased(register) for sheet in kept.values() if sheet.sent is None}

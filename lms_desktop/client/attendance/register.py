@@ -295,8 +295,10 @@ async def _load_saves(
     session: Session, course: int, slots: range, erased: Mapping[int, LastErasureRow]
 ) -> dict[int, list[LessonSave]]:
     # The outbox is read first, so that a save that commits meanwhile is not missed.
+    queued = []
     async with session.attendance_lock:
-        queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
+        if await session.uncommitted_ids():  # Listing opens every local autosave.
+            queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
     rows = await session.query(list_lesson_changes, course, slots[0], slots[-1]) if slots else []
     saves = defaultdict(list)
     for row, change in zip(rows, await decrypt_records(session, rows, LessonChange), strict=True):
