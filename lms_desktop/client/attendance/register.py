@@ -55,7 +55,7 @@ class AttendanceSummary:
 
     Attributes:
         unresolved: The lessons on which teachers disagree. They count as no other mark.
-        recent: Their last `RECENT_LESSONS` marks, oldest first. None is an unresolved one.
+        marks: Each lesson's mark, oldest first. None is an unresolved one.
     """
 
     present: int = 0
@@ -63,7 +63,12 @@ class AttendanceSummary:
     absent: int = 0
     excused: int = 0
     unresolved: int = 0
-    recent: tuple[tuple[LessonKey, Mark | None], ...] = ()
+    marks: tuple[tuple[LessonKey, Mark | None], ...] = ()
+
+    @property
+    def recent(self) -> tuple[tuple[LessonKey, Mark | None], ...]:
+        """The last `RECENT_LESSONS` of `marks`."""
+        return self.marks[-RECENT_LESSONS:]
 
     @property
     def marked(self) -> int:
@@ -162,7 +167,7 @@ class Register:
         """Return the current students, and the former ones who have marks, by name."""
         summaries = self.summaries()
         totals = [StudentTotals(attendee, summaries[attendee.student]) for attendee in self.attendees]
-        return [each for each in totals if each.summary.recent or not each.attendee.has_left]
+        return [each for each in totals if each.summary.marks or not each.attendee.has_left]
 
     def summaries(self) -> dict[int, AttendanceSummary]:
         """Return the totals of every attendee, by student."""
@@ -189,7 +194,7 @@ def _summarise(attendee: Attendee, lessons: Sequence[Lesson]) -> AttendanceSumma
         absent=counts[Mark.ABSENT],
         excused=counts[Mark.EXCUSED],
         unresolved=counts[None],
-        recent=tuple(marks[-RECENT_LESSONS:]),
+        marks=tuple(marks),
     )
 
 

@@ -121,6 +121,7 @@ class _RollDelegate(QStyledItemDelegate):
         if entry is None:
             return
         painter.save()
+        self._paint_borders(painter, option.rect, is_last=index.column() == self._model.columns - 1)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         if option.state & QStyle.StateFlag.State_HasFocus:
             painter.setPen(QColor(theme.palette.accent))
@@ -133,6 +134,14 @@ class _RollDelegate(QStyledItemDelegate):
         for mark, rect in _button_rects(option.rect).items():
             self._paint_button(painter, rect, keys[mark], MARK_TONES[mark] if mark is entry.mark else "")
         painter.restore()
+
+    def _paint_borders(self, painter: QPainter, cell: QRect, *, is_last: bool) -> None:
+        """Tie the buttons to their name. They are closer to the name in the next column."""
+        painter.setPen(QColor(theme.palette.border))
+        painter.drawLine(cell.bottomLeft(), cell.bottomRight())
+        if not is_last:
+            painter.setPen(QColor(theme.palette.muted))
+            painter.drawLine(cell.topRight(), cell.bottomRight())
 
     def _paint_text(self, painter: QPainter, option: QStyleOptionViewItem, entry: RollEntry) -> None:
         area = QRect(option.rect).adjusted(2 * PADDING + LINK_SIZE, 4, 0, -4)

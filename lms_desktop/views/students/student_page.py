@@ -6,6 +6,7 @@ from functools import partial
 
 from PySide6.QtWidgets import QLayout, QWidget
 
+from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import COUNTED_MARKS, AttendanceSummary, mark_label
 from lms_desktop.client.formatting import format_day, format_due, format_time_ago, now_ms
 from lms_desktop.client.gradebook.explanation import format_percent, format_total
@@ -15,10 +16,14 @@ from lms_desktop.client.students.attention import ATTENTION_CHANGES
 from lms_desktop.client.students.concerns import MissingWork
 from lms_desktop.client.students.profile import CourseStanding, StudentProfile, load_student_profile
 from lms_desktop.i18n import _
+from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.text.tex_text import replace_tex
+from lms_desktop.views.attendance.grid import MARK_TONES
+from lms_desktop.views.attendance.routes import lesson_route, lesson_title
 from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
 from lms_desktop.views.messages.staff_messages import status_badge
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -127,8 +132,6 @@ class StudentPage(Page):
             card.body.addWidget(Banner(text, "warning"))
         figures = _build_figures(standing, self.context.zone)
         card.body.addLayout(FlowLayout(*figures, gap=28, align_left=True))
-        if counts := _count_marks(standing.attendance or AttendanceSummary()):
-            card.body.addWidget(label(counts, "small", wrap=True))
         for problem in _list_problems(standing):
             card.body.addWidget(Banner(problem, "danger"))
         if standing.missing:
@@ -136,7 +139,29 @@ class StudentPage(Page):
             rows = LazyList(f"student.missing_in.{standing.book.course.course}", _("Missing"), dividers=True)
             card.body.addLayout(rows)
             rows.set_items(standing.missing, self._build_missing_row)
+        if standing.attendance is not None and standing.attendance.marks:
+            self._add_attendance(card, standing.book.course, standing.attendance)
         return card
+
+    def _add_attendance(self, card: Card, course: CourseRow, attendance: AttendanceSummary) -> None:
+        """Add the totals, and each lesson that the student did not attend on time, newest first."""
+        card.body.addWidget(divider())
+        totals = label(_count_marks(attendance), "muted", wrap=True)
+        card.body.addLayout(hbox(label(_("Attendance"), "strong"), totals, gap=12, stretch=1))
+        if lessons := [(key, mark) for key, mark in reversed(attendance.marks) if mark is not Mark.PRESENT]:
+            rows = LazyList(f"student.lessons_in.{course.course}", _("Attendance"), dividers=True)
+            card.body.addLayout(rows)
+            rows.set_items(lessons, lambda lesson: self._build_lesson_row(course, *lesson))
+
+    def _build_lesson_row(self, course: CourseRow, key: LessonKey, mark: Mark | None) -> QWidget:
+        title = lesson_title(key)
+        return list_row(
+            f"student.lesson.{course.course}.{key.slot}",
+            title,
+            trailing=(pill(mark_label(mark), "warning" if mark is None else MARK_TONES[mark]),),
+            accessible_name=f"{title}, {mark_label(mark)}",
+            on_click=partial(self.context.navigate, lesson_route(course, key)),
+        )
 
     def _build_course_heading(self, standing: CourseStanding) -> QLayout:
         course = standing.book.course

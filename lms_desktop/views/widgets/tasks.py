@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any
 
 from PySide6.QtCore import QObject, QTimer
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import SignedOutError
@@ -70,8 +70,9 @@ class TaskScope:
             busy = None
         if busy is not None:
             self._messages.resolved.emit(source)  # the user is retrying, so dismiss the old error
-            if busy.hasFocus():
-                release_focus(busy, is_temporary=True)
+            focused = QApplication.focusWidget()
+            if focused is not None and (focused is busy or busy.isAncestorOf(focused)):
+                release_focus(focused, is_temporary=True)
             busy.setEnabled(False)
         try:
             result = await coroutine

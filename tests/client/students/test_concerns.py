@@ -149,7 +149,7 @@ def test_overridden_or_unreadable_total_never_falls() -> None:
 def test_absences(marks: dict[int, Mark | None], expected: Concerns) -> None:
     today = to_local(NOW, ZONE).date()
     recent = tuple((LessonKey(today - timedelta(days_ago)), value) for days_ago, value in marks.items())
-    assert find_concerns(*calculate(), AttendanceSummary(recent=recent), now=NOW, zone=ZONE) == expected
+    assert find_concerns(*calculate(), AttendanceSummary(marks=recent), now=NOW, zone=ZONE) == expected
 
 
 def test_reasons_are_plain_words_and_add_up_for_the_ranking() -> None:

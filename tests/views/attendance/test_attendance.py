@@ -17,7 +17,7 @@ from lms_desktop.client.courses.course import archive_course, list_courses
 from lms_desktop.client.files.csv_export import parse_exported_csv
 from lms_desktop.i18n import set_language
 from lms_desktop.school.attendance.attendance import Mark
-from lms_desktop.views.attendance.grid import RollEntry, RollGrid
+from lms_desktop.views.attendance.grid import BUTTON_SIZE, PADDING, RollEntry, RollGrid
 from lms_desktop.views.screen.page import Route
 from tests.support.attendance import enrol_class, mark_lesson
 from tests.views.actor import Actor
@@ -118,6 +118,30 @@ def test_keys_mark_in_turn_and_leaving_saves(omar: Actor, course: int) -> None:
     omar.settle()
     assert shown(omar)[0] is Mark.EXCUSED
     assert [lesson.key.number for lesson in register(omar, course).lessons] == [1, 2]
+
+
+def test_a_roll_call_continues_after_saving(omar: Actor, course: int) -> None:
+    go(omar, "lesson", course)
+    type_keys(omar, "p")
+    omar.press_keys("Ctrl+S")
+    omar.wait_for_text("Attendance saved.")
+    omar.settle()
+    assert omar.window.focusWidget() is omar.page.grid
+    type_keys(omar, "a")
+    assert shown(omar) == [Mark.PRESENT, Mark.ABSENT, Mark.UNMARKED]
+
+
+@pytest.mark.usefixtures("themed_app")
+def test_a_line_separates_marks_from_the_name_in_the_next_column(qtbot: QtBot) -> None:
+    grid = RollGrid()
+    qtbot.addWidget(grid)
+    grid.set_entries([RollEntry(number, "Name", Mark.UNMARKED) for number in range(20)])
+    grid.resize(980, 500)
+    grid.show()
+    picture = grid.viewport().grab().toImage()
+    button = grid.button_centre(1, Mark.EXCUSED)
+    gutter = range(button.x() + BUTTON_SIZE // 2 + 2, grid.columnViewportPosition(1) + PADDING)
+    assert len({picture.pixel(x, button.y()) for x in gutter}) > 1
 
 
 @pytest.mark.usefixtures("themed_app")

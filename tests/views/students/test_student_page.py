@@ -22,6 +22,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.students.student_page import StudentPage
+from lms_desktop.views.widgets.common import RowButton
 from tests.support.attendance import mark_lesson
 from tests.views.actor import Actor
 from tests.views.school import open_session
@@ -127,6 +128,26 @@ def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
 
     omar.lock()
     assert omar.window.shell.context.attention.report is None
+
+
+def test_the_page_lists_the_days_of_absence_and_opens_their_lessons(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    book = first_book(omar)
+    course = book.course.course
+    student = book.lines[0].student
+    today = omar.run(school_today(omar.window.session))
+    marks = [Mark.LATE, Mark.PRESENT, Mark.EXCUSED, Mark.ABSENT]
+    keys = [LessonKey(today, number) for number in range(1, len(marks) + 1)]
+    for key, mark in zip(keys, marks, strict=True):
+        omar.run(mark_lesson(omar.window.session, course, key, {student: mark}))
+    go(omar, Route("student_page", student))
+    prefix = f"student.lesson.{course}."
+    names = [row.objectName() for row in omar.page.findChildren(RowButton)]
+    listed = [name for name in names if name.startswith(prefix)]
+    assert listed == [f"{prefix}{keys[number].slot}" for number in (3, 2, 0)]
+    omar.press(listed[0])
+    omar.wait_for_text(", lesson 4")
+    assert next(entry.mark for entry in omar.page.grid.entries if entry.student == student) is Mark.ABSENT
 
 
 def test_every_list_opens_the_page_and_back_returns_to_the_same_row(open_app) -> None:
