@@ -11,12 +11,15 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.discussions import topics as api
 from lms_desktop.client.discussions.topics import Discussion
+from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.session import Role, Session
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_integer
 from lms_desktop.school import limits
 from lms_desktop.school.discussions.listing import PostFilter
 from lms_desktop.school.discussions.topics import get_topic
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.discussions.actions import TopicActions
 from lms_desktop.views.discussions.cards import PostCardState, create_unsent_card
 from lms_desktop.views.discussions.dialogs import create_editor
@@ -27,6 +30,7 @@ from lms_desktop.views.viewer.content_label import ContentLabel
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
+    ElidedLabel,
     ScrollPage,
     button,
     clear_layout,
@@ -35,6 +39,7 @@ from lms_desktop.views.widgets.common import (
     icon_button,
     label,
     relabel,
+    reserve_space,
     vbox,
     wrap_layout,
 )
@@ -250,13 +255,20 @@ class DiscussionPanel(QWidget):
             for post in discussion.unsent:
                 self._unsent.addWidget(create_unsent_card(post, self.topic_actions))
         self.discussion = discussion
-        self._mode.setText(api.describe_mode(topic))
+        self._mode.setText(f"{api.describe_mode(topic)} {self._describe_closing(discussion)}".strip())
         self._obstacle.set_message(discussion.obstacle)
         self.composer.setVisible(not discussion.obstacle)
         self._show_tools(discussion)
         self._show_posts(discussion)
         self._empty.setText(_(_EMPTY_TEXTS[only]))
         self._empty.setVisible(not discussion.posts)
+
+    def _describe_closing(self, discussion: Discussion) -> str:
+        """Tell a student until when they can post. Staff have the date in the page's heading."""
+        closing = discussion.availability.closing
+        if closing is None or discussion.obstacle or not discussion.topic.is_student:
+            return ""
+        return _("You can post until {time}.").format(time=format_deadline(closing, self._session.zone))
 
     def _show_tools(self, discussion: Discussion) -> None:
         topic = discussion.topic
@@ -333,7 +345,14 @@ class DiscussionTab(Page):
         self.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.panel = DiscussionPanel(self, assignment, only=only)
         self._prompt = ContentLabel(context, course, "discussion.prompt", _("Instructions"))
-        scroll = ScrollPage(self._prompt, self.panel, None, gap=10, padding=0, width=MAX_WIDTH)
+        self._prompt.hide()  # Long instructions would push every post out of view.
+        self._excerpt = reserve_space(ElidedLabel(""))
+        self._toggle = button(
+            _("Show instructions"), "discussion.toggle_prompt", kind="link", on_click=self._toggle_prompt
+        )
+        heading = hbox(self._excerpt, self._toggle, gap=12, stretch=0)
+        self._instructions = wrap_layout(vbox(heading, self._prompt))
+        scroll = ScrollPage(self._instructions, self.panel, None, gap=10, padding=0, width=MAX_WIDTH)
         scroll.body.setContentsMargins(0, 12, 8, 0)
         self.set_content(scroll)
 
@@ -344,4 +363,11 @@ class DiscussionTab(Page):
             if content.files is not None:
                 self._prompt.set_attachments(get_stored_files(self.session, content))
             self._prompt.set_text(content.text)
-            self._prompt.setVisible(bool(content.text))
+            self._excerpt.set_full_text(" ".join(replace_tex(message_to_plain_text(content.text)).split()))
+            self._instructions.setVisible(bool(content.text))
+
+    def _toggle_prompt(self) -> None:
+        is_expanded = self._prompt.isHidden()
+        self._prompt.setVisible(is_expanded)
+        self._excerpt.setVisible(not is_expanded)
+        relabel(self._toggle, _("Hide instructions") if is_expanded else _("Show instructions"))

@@ -59,6 +59,7 @@ LONG_PLAN = 30
 _FILTERS: dict[str, Callable[[PlanItem], bool]] = {
     N_("All items"): lambda item: True,
     N_("Assignments and quizzes"): lambda item: item.is_coursework,
+    N_("Discussions"): lambda item: item.kind is ItemKind.DISCUSSION,
     N_("To do"): lambda item: item.counts_for_progress and not item.is_done,
     N_("Drafts"): lambda item: not item.record,
 }
@@ -248,7 +249,11 @@ class PlanPage(Page):
         self._poll_index()
 
     def _prepare_first_view(self, labels: PlanLabels) -> None:
-        applies = {N_("To do"): labels.shows_progress, N_("Drafts"): labels.plan.course.is_staff}
+        applies = {
+            N_("Discussions"): any(item.kind is ItemKind.DISCUSSION for item in labels.plan.items),
+            N_("To do"): labels.shows_progress,
+            N_("Drafts"): labels.plan.course.is_staff,
+        }
         for name in _FILTERS:
             if applies.get(name, True):
                 self._filter.addItem(_(name), name)

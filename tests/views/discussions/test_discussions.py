@@ -3,20 +3,24 @@
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop.client.courses import course
 from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.discussions.topics import prepare_post
 from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.formatting import format_deadline, now_ms
 from lms_desktop.client.inbox import InboxItem, InboxKind
 from lms_desktop.school.courses.assignments import TopicMode
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.school.discussions.keys import list_topic_keys
 from lms_desktop.school.discussions.listing import POSTS_PER_PAGE
 from lms_desktop.school.discussions.moderation import TopicPostReport
 from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.views.discussions.panel import DiscussionPanel
 from lms_desktop.views.discussions.post_text import PostText
+from lms_desktop.views.plan.page import PlanPage
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item, show_notice
 from lms_desktop.views.widgets.common import ScrollPage, find_ancestor
@@ -40,9 +44,8 @@ def publish(omar: Actor, **fields: Any) -> int:
     """Publish a topic, and wait until the instructor's app has shared its key without opening it."""
     staff = omar.window.session
     home = omar.run(course.list_courses(staff))[0].course
-    topic = omar.run(
-        course.add_assignment(staff, course=home, content=topic_content(staff.zone, **fields))
-    ).record_id
+    content = replace(topic_content(staff.zone), **fields)
+    topic = omar.run(course.add_assignment(staff, course=home, content=content)).record_id
 
     async def is_shared() -> bool:
         return any(key.holders for key in await staff.query(list_topic_keys, topic, staff.person.number))
@@ -232,3 +235,35 @@ def test_a_flood_is_paged_moves_nothing_and_is_removed_in_one_step(omar: Actor, 
     omar.wait_until(lambda: shown(panel) == ["Prompt"])
     open_topic(mia, Route("assignment", topic))
     mia.wait_for_text("muted you")
+
+
+def test_long_instructions_leave_the_posts_in_view_of_staff(omar: Actor, mia: Actor) -> None:
+    topic = publish(omar, text="\n\n".join(f"Rule {number}" for number in range(40)))
+    post = write(mia, topic, "First")
+    omar.window.resize(1366, 768)
+    panel = open_topic(omar, Route("coursework", topic))
+    omar.wait_until(lambda: post in panel.posts.cards)
+    omar.settle()
+    assert not panel.posts.cards[post].visibleRegion().isEmpty()
+    omar.press("discussion.toggle_prompt")
+    assert "Rule 39" in omar.find("discussion.prompt").toPlainText()
+
+
+def test_a_student_is_told_when_the_discussion_closes(omar: Actor, mia: Actor) -> None:
+    closes = now_ms() + 30 * DAY
+    topic = publish(omar, due=closes - DAY, closes=closes)
+    open_topic(mia, Route("assignment", topic))
+    mia.settle()
+    assert f"You can post until {format_deadline(closes, mia.window.session.zone)}." in mia.visible_text()
+
+
+def test_the_plan_can_show_only_discussions(omar: Actor) -> None:
+    publish(omar, title="Zoos")
+    omar.window.shell.navigate(Route("course", omar.run(course.list_courses(omar.window.session))[0].course))
+    omar.settle()
+    choice = omar.find("course.filter")
+    assert choice.findText("Discussions") > 0
+    choice.setCurrentText("Discussions")
+    choice.activated.emit(choice.currentIndex())
+    items = find_ancestor(choice, PlanPage).list.matching.items
+    assert [item.title for item in items if not item.row.is_section] == ["Zoos"]
