@@ -161,6 +161,12 @@ def test_features_have_the_same_folder_name_in_every_layer() -> None:
         assert packages(ROOT / "tests" / layer) <= packages(PACKAGE / layer)
 
 
+def test_errors_name_no_internal_field() -> None:
+    """Users read an error's `location`, so a fixed one must be translated."""
+    literal = re.compile(r'\blocation="\w')
+    assert [path_in_package(module) for module in MODULES if literal.search(module.read_text("utf-8"))] == []
+
+
 def test_class_names_are_unique() -> None:
     sources = (module.read_text("utf-8") for module in MODULES)
     names = Counter(name for text in sources for name in re.findall(r"^class (\w+)", text, re.MULTILINE))

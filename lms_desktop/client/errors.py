@@ -57,7 +57,7 @@ class EditConflictError(ClientError):
 
 
 class InvalidInputError(ClientError):
-    """A form field is invalid. `location` is the field's name."""
+    """A form field is invalid. `location` is shown, so it names the field as the user knows it."""
 
 
 @contextmanager

@@ -424,12 +424,11 @@ async def _find_permit(session: Session, topic: TopicRow) -> ExtensionPermit | N
 
 def _validate_text(text: str) -> None:
     if not text.strip():
-        raise InvalidInputError(_("The post is empty."), location="text", hint=_("Type something first."))
+        raise InvalidInputError(_("The post is empty."), hint=_("Type something first."))
     if len(text.strip()) > limits.MAX_TOPIC_POST_LENGTH:
         limit = format_integer(limits.MAX_TOPIC_POST_LENGTH)
         raise InvalidInputError(
             _("The text is longer than {limit} characters.").format(limit=limit),
-            location="text",
             hint=_("Shorten it and try again."),
         )
 

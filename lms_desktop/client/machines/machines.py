@@ -269,7 +269,6 @@ async def create_provisioning_file(
     if not 1 <= uses <= limits.MAX_TOKEN_USES or days < 1:
         raise InvalidInputError(
             _("Choose 1 to {limit} computers and at least one day.").format(limit=limits.MAX_TOKEN_USES),
-            location="uses",
         )
     token = generate_join_token()
     signing, curve = derive_join_keys(token)

@@ -78,7 +78,8 @@ class ThreadSummary(ThreadRow, kw_only=True):
     """A message thread as shown in a list.
 
     Attributes:
-        text: The start of the question, up to `PREVIEW_CHARS` characters.
+        text: The start of the question, up to `PREVIEW_CHARS` characters. If staff started the thread and
+            owe an answer, they get the student's last reply instead.
         age: How long it has been waiting, such as "3 days". Empty under a minute.
         error: Why the question cannot be decrypted. If set, `text` is empty.
     """
@@ -412,6 +413,11 @@ async def _load_summaries(session: Session, rows: Sequence[ThreadRow]) -> tuple[
         student_rows = [row for row in rows if row.student == student]
         contents = await _decrypt(session, student, student_rows, QuestionContent)
         decrypted.update(zip((row.question for row in student_rows), contents, strict=True))
+    for row in rows:
+        if row.is_from_staff and row.waiting is not None and row.student != session.person.number:
+            replies = [post for post in await session.query(list_posts, row.question) if not post.staff]
+            for reply in await _decrypt(session, row.student, replies[-1:], PostContent):
+                decrypted[row.question] = reply
     return tuple(_to_summary(row, decrypted[row.question], now, session.zone) for row in rows)
 
 
@@ -503,19 +509,17 @@ async def _load_documents(session: Session, course: int) -> dict[int, DocumentRo
 def validate_post(text: str, pages: Sequence[Source] = ()) -> None:
     """Raise `InvalidInputError` if the text is empty or too long, or there are too many citations."""
     if not text.strip():
-        raise InvalidInputError(_("The message is empty."), location="text", hint=_("Enter a message."))
+        raise InvalidInputError(_("The message is empty."), hint=_("Enter a message."))
     if len(text) > limits.MAX_POST_LENGTH:
         raise InvalidInputError(
             _("The text is longer than {limit} characters.").format(
                 limit=format_integer(limits.MAX_POST_LENGTH)
             ),
-            location="text",
             hint=_("Shorten it and try again."),
         )
     if len(pages) > limits.MAX_CITATIONS:
         raise InvalidInputError(
             _("You can cite up to {limit} pages.").format(limit=limits.MAX_CITATIONS),
-            location="pages",
             hint=_("Remove some and try again."),
         )
 

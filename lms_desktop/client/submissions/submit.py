@@ -390,7 +390,6 @@ def check_comment(note: str) -> None:
     if len(note) > MAX_COMMENT_CHARS:
         raise InvalidInputError(
             _("The comment is longer than {limit} characters.").format(limit=MAX_COMMENT_CHARS),
-            location="note",
             hint=_("Shorten it and try again."),
         )
 

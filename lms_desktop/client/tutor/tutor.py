@@ -219,7 +219,7 @@ class TutorRequest:
                 will_wait=self.explains is not None,
             ).sign(session.cluster_id, keys.signing)
         except WireError as error:
-            raise InvalidInputError(str(error), location="question") from error
+            raise InvalidInputError(str(error)) from error
 
     async def _own_machine(self) -> int:
         return (await self._session.link.hello()).machine or 0
@@ -497,13 +497,12 @@ def build_history(exchanges: Iterable[Exchange]) -> list[tuple[str, str]]:
 def check_question(text: str) -> None:
     """Raise `InvalidInputError` if a question is blank or too long."""
     if not text.strip():
-        raise InvalidInputError(_("The message is empty."), location="question", hint=_("Enter a message."))
+        raise InvalidInputError(_("The message is empty."), hint=_("Enter a message."))
     if len(text) > MAX_QUESTION_LENGTH:
         raise InvalidInputError(
             _("The text is longer than {limit} characters.").format(
                 limit=format_integer(MAX_QUESTION_LENGTH)
             ),
-            location="question",
             hint=_("Shorten it and try again."),
         )
 

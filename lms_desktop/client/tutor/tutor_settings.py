@@ -54,13 +54,10 @@ async def update_setting(
     if starts_ms is not None and ends_ms is not None and ends_ms <= starts_ms:
         raise InvalidInputError(
             _("The end time must be after the start time."),
-            location="until",
             hint=_("Choose a later end time."),
         )
     if ends_ms is not None and ends_ms <= await session.now_ms():
-        raise InvalidInputError(
-            _("The end time is in the past."), location="until", hint=_("Choose a later end time.")
-        )
+        raise InvalidInputError(_("The end time is in the past."), hint=_("Choose a later end time."))
     scope = (setting.course, setting.assignment or None, setting.revision)
     command = TutorConfigure(*scope, mode, starts_ms, ends_ms, per_hour, reason.strip(), setting.steps)
     subject = f"“{setting.title}”" if setting.title else _("the course")

@@ -51,7 +51,7 @@ def parse_questions(text: str) -> list[TrialQuestion]:
     try:
         return validate_questions([trial for trial in questions if trial.question])
     except CsvFormatError as error:
-        raise InvalidInputError(str(error), location="questions") from error
+        raise InvalidInputError(str(error)) from error
 
 
 async def try_question(

@@ -39,6 +39,7 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     relabel,
+    shortcut,
     vbox,
     wrap_layout,
 )
@@ -113,8 +114,11 @@ class ReplyForm(Card):
             kind="primary",
             icon_name="send",
             accessible_name=_("Send reply"),
+            tooltip=_("Or press Ctrl+Enter"),
             on_click=self._on_send,
         )
+        for keys in ("Ctrl+Return", "Ctrl+Enter"):
+            shortcut(self, keys, self.send.click, inside=True)
         self._audience_selector = wrap_layout(hbox(self.to_student, self.to_class, None, gap=16))
         for item in (
             self.error_banner,
@@ -402,7 +406,6 @@ class PagePickerDialog(Dialog):
         if len(quote) > limits.MAX_QUOTE_LENGTH:
             raise InvalidInputError(
                 _("The passage can be up to {limit} characters long.").format(limit=limits.MAX_QUOTE_LENGTH),
-                location="passage",
             )
         choice = self._choices[self.document.currentIndex()]
         source = sources_api.build_source(

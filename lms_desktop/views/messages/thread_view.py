@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QFrame, QWidget
 
 from lms_desktop.client.courses.sources import Source
@@ -29,6 +30,7 @@ from lms_desktop.views.widgets.common import (
     ScrollPage,
     button,
     clear_layout,
+    escape_mnemonics,
     hbox,
     label,
     pill,
@@ -37,7 +39,9 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.layouts import FlowLayout
 
+LINK_TITLE_WIDTH = 200  # pixels
 STATE_LABELS = {
     ThreadState.UNANSWERED: (N_("Unanswered"), "warning"),
     ThreadState.ANSWERED: (N_("Answered"), "success"),
@@ -159,6 +163,7 @@ class ThreadView(ScrollPage):
     ) -> None:
         super().__init__(gap=12, padding=4)
         self.open_item = button(_("Open quiz question"), f"{name_prefix}.open_item", icon_name="quiz")
+        self.open_work = button("", f"{name_prefix}.open_work", kind="link", accessible_name=_("Open"))
         self._name_prefix = name_prefix
         self._zone = zone
         self._user_id = user_id
@@ -179,7 +184,7 @@ class ThreadView(ScrollPage):
         for item in (hbox(self._title, self._state, gap=10, stretch=0),):
             self.body.addLayout(item)
         self.body.addWidget(self._subtitle)
-        self.body.addLayout(hbox(self.open_item, self._toggle, None))
+        self.body.addLayout(FlowLayout(self.open_work, self.open_item, self._toggle, align_left=True))
         self.body.addWidget(self._exchanges_box)
         self.body.addLayout(self._posts)
         self.body.addStretch(1)
@@ -217,11 +222,20 @@ class ThreadView(ScrollPage):
         self._exchanges_box.setVisible(is_same_thread and self._exchanges_box.isVisible())
         self._toggle.setVisible(bool(thread.conversation))
         self._update_toggle_label()
-        self.open_item.setVisible(self._on_unpublish is not None and thread.quiz_item is not None)
+        self._show_links(thread)
         if not is_same_thread:
             self.verticalScrollBar().setValue(0)
         if not is_same_thread or self.is_anchored or len(cards) > len(previous_posts):
             self.anchor_to(cards[-1] if len(cards) > 1 else None)  # keep the latest reply in view
+
+    def _show_links(self, thread: MessageThread) -> None:
+        has_item = self._on_unpublish is not None and thread.quiz_item is not None
+        self.open_item.setVisible(has_item)
+        title = thread.summary.assignment_title
+        shown = self.fontMetrics().elidedText(title, Qt.TextElideMode.ElideRight, LINK_TITLE_WIDTH)
+        text = _("Open “{title}”")
+        relabel(self.open_work, text.format(title=escape_mnemonics(shown)), text.format(title=title))
+        self.open_work.setVisible(bool(title) and not has_item)
 
     def _fill_posts(
         self, posts: tuple[Post, ...], on_unpublish: Callable[[Post], Any] | None = None
@@ -251,6 +265,7 @@ class ThreadView(ScrollPage):
         self._subtitle.setText(_("{about}  ·  answered for the class").format(about=format_topic(answer)))
         self._toggle.hide()
         self.open_item.hide()
+        self.open_work.hide()
         self._exchanges_box.hide()
         clear_layout(self._exchanges)
         post = Post(
@@ -295,6 +310,9 @@ class ThreadPage(Page):
             f"{name}.thread", context.zone, user_id, self._open_source, self._unpublish if staff else None
         )
         self.thread_view.open_item.clicked.connect(self._open_quiz_item)
+        self.thread_view.open_work.clicked.connect(
+            lambda: self._open_work("coursework" if staff else "assignment")
+        )
         self.reply = ReplyForm(name, context, self.tasks, self.refresh, staff=staff)
         files = FileActions(self, context, self.tasks)
         self.save = files.menu(
@@ -348,6 +366,11 @@ class ThreadPage(Page):
             self.refresh()
 
         self.tasks.start(work(), key="withdraw")
+
+    def _open_work(self, route: str) -> None:
+        thread = self.thread_view.current
+        assert isinstance(thread, MessageThread)
+        self.context.navigate(Route(route, thread.summary.assignment, thread.summary.course_title))
 
     def _open_quiz_item(self) -> None:
         thread = self.thread_view.current

@@ -205,7 +205,7 @@ class InboxDialog(Dialog):
         items_tab.setLayout(vbox(self.items, self._empty, None, margins=(0, 10, 0, 0)))
         messages_tab.setLayout(vbox(*_build_message_history(messages, zone), None, margins=(0, 10, 0, 0)))
         self.tabs.addTab(items_tab, "")
-        self.tabs.addTab(messages_tab, _("Messages"))
+        self.tabs.addTab(messages_tab, _("Status history"))
         self.tabs.currentChanged.connect(lambda tab: self.submit_button.setVisible(tab == 0))
         reserve_space(self.submit_button)
         self.cancel_button.setObjectName("inbox.close")
@@ -244,7 +244,7 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
 
     table: Table[Notification] = Table(
         "inbox.messages",
-        _("Messages"),
+        _("Status history"),
         [
             Column(
                 "",
@@ -253,7 +253,7 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
                 tone=lambda message: message.tone,
             ),
             Column(
-                _("Message"),
+                _("Details"),
                 lambda message: f"{message.text} {message.hint}".strip(),
                 tip=lambda message: f"{message.text} {message.hint}".strip(),
             ),
@@ -270,7 +270,7 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
     table.set_rows(tuple(reversed(messages.history)))
     table.fit_to_rows(VISIBLE_ROWS)
     empty = EmptyState(
-        "inbox", _("No messages"), _("Messages from the app will appear here until you sign out.")
+        "inbox", _("Nothing yet"), _("What the status bar has shown is listed here until you sign out.")
     )
     set_visible(table, bool(messages.history))
     set_visible(empty, not messages.history)

@@ -1,9 +1,12 @@
 """Starting a thread in the UI, as staff or as a student."""
 
 from lms_desktop.client.audit.rejections import load_author_notices
-from lms_desktop.client.courses.course import unenrol
+from lms_desktop.client.courses.course import add_assignment, unenrol
+from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.messages import sending
 from lms_desktop.client.messages import threads as api
+from lms_desktop.school.courses.assignments import Assignment
+from lms_desktop.school.deadlines import DAY
 from lms_desktop.views.shell.inbox import show_notice
 from lms_desktop.views.widgets.people_picker import PERSON_ROLE
 from tests.support.polling import eventually
@@ -46,9 +49,39 @@ def test_student_is_notified_replies_and_staff_see_that_it_was_read(open_app) ->
     mia.wait_until(lambda: badge(mia, "questions") == unread)
     omar.wait_until(lambda: omar.page.thread_view.current.posts[0].read_ms is not None)
     mia.type("questions.reply", "I will come at noon.")
-    mia.press("questions.send")
+    mia.find("questions.reply").setFocus()
+    mia.press_keys("Ctrl+Return")
     omar.wait_until(lambda: badge(omar, "staff_questions") == unanswered + 1)
     omar.wait_for_text("I will come at noon.")
+
+
+def test_a_reminder_links_to_its_assignment_and_staff_see_the_reply_in_lists(open_app) -> None:
+    mia = open_app("B").sign_in("mia")
+    omar = open_app("C").sign_in("omar")
+    staff = omar.window.session
+    student = mia.window.session
+    course = load_course(omar).row.course
+    content = Assignment("Lab report", "", None, now_ms() + DAY, staff.zone, 1000)
+    work = omar.run(add_assignment(staff, course=course, content=content)).record_id
+    omar.run(
+        sending.message_students(
+            staff, course=course, assignment=work, students=[student.person.number], text="Please submit."
+        )
+    )
+    mia.wait_for_text("Omar Haddad sent you a message")
+    thread = mia.run(api.list_own_threads(student))[0].question
+    mia.run(api.post_reply(student, question=thread, text="My file is lost."))
+
+    async def find_unanswered() -> list[str]:
+        rows = await api.list_unanswered_threads(staff, limit=100)
+        return [row.text for row in rows if row.question == thread]
+
+    assert omar.run(eventually(find_unanswered)) == ["My file is lost."]
+    for actor, route, page in ((mia, "questions", "assignment"), (omar, "staff_questions", "coursework")):
+        navigate(actor, route, thread)
+        actor.wait_until(lambda actor=actor: current_thread_id(actor.page.thread_view) == thread)
+        actor.press(f"{route}.thread.open_work")
+        assert (actor.page.objectName(), actor.page.assignment_id) == (f"page.{page}", work)
 
 
 def test_student_writes_to_course_staff_without_the_tutor(open_app) -> None:
