@@ -11,7 +11,6 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.discussions import topics as api
 from lms_desktop.client.discussions.topics import Discussion
-from lms_desktop.client.formatting import format_deadline
 from lms_desktop.client.session import Role, Session
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_integer
@@ -255,20 +254,13 @@ class DiscussionPanel(QWidget):
             for post in discussion.unsent:
                 self._unsent.addWidget(create_unsent_card(post, self.topic_actions))
         self.discussion = discussion
-        self._mode.setText(f"{api.describe_mode(topic)} {self._describe_closing(discussion)}".strip())
+        self._mode.setText(api.describe_mode(topic))
         self._obstacle.set_message(discussion.obstacle)
         self.composer.setVisible(not discussion.obstacle)
         self._show_tools(discussion)
         self._show_posts(discussion)
         self._empty.setText(_(_EMPTY_TEXTS[only]))
         self._empty.setVisible(not discussion.posts)
-
-    def _describe_closing(self, discussion: Discussion) -> str:
-        """Tell a student until when they can post. Staff have the date in the page's heading."""
-        closing = discussion.availability.closing
-        if closing is None or discussion.obstacle or not discussion.topic.is_student:
-            return ""
-        return _("You can post until {time}.").format(time=format_deadline(closing, self._session.zone))
 
     def _show_tools(self, discussion: Discussion) -> None:
         topic = discussion.topic

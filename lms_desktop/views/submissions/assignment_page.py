@@ -125,6 +125,8 @@ class AssignmentPage(Page):
         self._instructions = Card(label(_("Instructions"), "section"), ProseLayout(self._text), files, gap=10)
         self._grade = QWidget()
         self._versions = QWidget()
+        self._closing = label("", "muted", wrap=True)
+        self._closing.hide()
         for box in (self._grade, self._versions):
             box.setLayout(vbox())
         self._rubric = wrap_layout(vbox(gap=16))
@@ -152,6 +154,7 @@ class AssignmentPage(Page):
             self.submit_panel,
             self._late_policy_banner,
             self._versions,
+            self._closing,
             gap=12,
         )
         min_width = MIN_COLUMN_LINES * self.fontMetrics().lineSpacing()
@@ -276,6 +279,9 @@ class AssignmentPage(Page):
                 widget.hide()
             return
         if content.is_topic:
+            closing = deadline.closing_text() if deadline.accepts_submissions else ""
+            self._closing.setText(closing)
+            self._closing.setVisible(bool(closing))
             self.submit_panel.hide()
             self._versions.hide()
             return

@@ -254,7 +254,7 @@ def test_a_student_is_told_when_the_discussion_closes(omar: Actor, mia: Actor) -
     topic = publish(omar, due=closes - DAY, closes=closes)
     open_topic(mia, Route("assignment", topic))
     mia.settle()
-    assert f"You can post until {format_deadline(closes, mia.window.session.zone)}." in mia.visible_text()
+    assert f"It closes on {format_deadline(closes, mia.window.session.zone)}." in mia.visible_text()
 
 
 def test_the_plan_can_show_only_discussions(omar: Actor) -> None:
