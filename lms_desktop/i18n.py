@@ -104,6 +104,12 @@ def format_long_date(day: date, *, year: bool = True) -> str:
     return _format_date(day, _("EEEE, d MMMM y") if year else _("EEEE d MMMM"))
 
 
+def format_formal_date(day: date) -> str:
+    """Format a date for a document, such as "3 October 2025", in the active language."""
+    # Translators: CLDR date patterns, see https://babel.pocoo.org/en/latest/dates.html#pattern-syntax
+    return _format_date(day, _("d MMMM y"))
+
+
 def _format_date(day: date, pattern: str) -> str:
     _load_babel()
     from babel import dates

@@ -27,6 +27,7 @@ def test_student_reads_and_downloads_their_card_after_leaving_the_tutor_group(cl
             assert term.full_name in await tab.open("grades")
             shown = await tab.open(f"report-card/{term.id}")
             assert ("Hers" in shown, "His" in shown) == (True, False)
+            assert mia.person.name in shown
             effect = await report_cards.save(app, term=str(term.id))
         assert effect.download is not None
         assert effect.download[1] == await read_blob(staff, card.blob)

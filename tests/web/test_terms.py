@@ -25,9 +25,11 @@ def test_a_student_sees_term_totals_at_home_but_no_draft_override(classroom: Cla
         await enrol(classroom.instructor, course=form, students=students)
         async with phone.tab() as app:
             totals = texts(await grades.totals(app))
-            assert "Autumn: 75%" in totals
+            assert {"Autumn: 75%", "Whole year: 75%"} <= set(totals)
             assert "Form 8B" not in totals, "a course without work has no total"
             page = texts(await shell.show(app, route=f"course-grades/{classroom.course}"))
         assert {"Total: Whole year (This year)", "Autumn: 75%", "Spring: –"} <= set(page)
+        assert page.index("Autumn: 75%") < page.index("Total: Whole year (This year)")
+        assert "Autumn" not in page, "each term is listed once"
 
     with_phone(classroom, scenario)

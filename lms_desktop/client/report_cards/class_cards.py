@@ -13,7 +13,7 @@ from lms_desktop.client.report_cards.checking import find_current_seal
 from lms_desktop.client.report_cards.drafts import DraftStore, ReportText, too_long_error
 from lms_desktop.client.report_cards.figures import load_attendance_counts, term_end
 from lms_desktop.client.report_cards.issuing import find_replaced
-from lms_desktop.client.report_cards.tutor_groups import instructor_names
+from lms_desktop.client.report_cards.tutor_groups import instructor_names, load_tutees
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
@@ -34,7 +34,7 @@ from lms_desktop.school.report_cards.term_reports import (
     list_expected_reports,
     list_received_reports,
 )
-from lms_desktop.school.report_cards.tutor_groups import TuteeRow, list_tutees
+from lms_desktop.school.report_cards.tutor_groups import TuteeRow
 
 
 class CardState(Enum):
@@ -255,7 +255,7 @@ async def load_card_sheet(
     visible = {version.student for version in versions if version.is_released}
     attendance, disputes = await load_attendance_counts(session, course=course, term=term)
     lines = []
-    for tutee in await session.query(list_tutees, course):
+    for tutee in await load_tutees(session, course):
         card = cards.get(tutee.student)
         if tutee.tutor_group == course or card:
             own = {

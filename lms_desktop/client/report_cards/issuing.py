@@ -20,8 +20,8 @@ from lms_desktop.client.report_cards.drafts import (
     too_long_error,
 )
 from lms_desktop.client.report_cards.figures import calculate_figures, load_figures, term_end
-from lms_desktop.client.report_cards.tutor_groups import describe_tutor_group
-from lms_desktop.client.report_cards.wording import format_attendance, format_reported
+from lms_desktop.client.report_cards.tutor_groups import describe_tutor_group, load_tutees
+from lms_desktop.client.report_cards.wording import describe_change, format_attendance, format_reported
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.courses import CourseRow
@@ -34,7 +34,7 @@ from lms_desktop.school.report_cards.term_reports import (
     TermReport,
     list_term_students,
 )
-from lms_desktop.school.report_cards.tutor_groups import TuteeRow, list_tutees
+from lms_desktop.school.report_cards.tutor_groups import TuteeRow
 
 
 class IssueState(Enum):
@@ -168,11 +168,7 @@ def _describe_changes(old: TermFigures, new: TermFigures) -> list[str]:
         (_("Missing work"), str(old.missing), str(new.missing)),
         (_("Attendance"), format_attendance(old.attendance), format_attendance(new.attendance)),
     )
-    return [
-        _("{name} was “{old}” and is now “{new}”.").format(name=name, old=before or "–", new=after or "–")
-        for name, before, after in pairs
-        if before != after
-    ]
+    return [describe_change(name, before, after) for name, before, after in pairs if before != after]
 
 
 def _queue_name(course: int, term: int, student: int) -> str:
@@ -219,7 +215,7 @@ async def load_term_sheet(
         CannotDecryptError: They lack its key.
     """
     drafts = drafts or DraftStore(session, TermDraft, course, term.id)
-    tutees = await session.query(list_tutees, course)
+    tutees = await load_tutees(session, course)
     figures = await load_figures(session, course=course, term=term)
     if not figures.course.is_staff:
         raise InvalidInputError(_("Only the course's instructors can issue term grades."))

@@ -5,6 +5,7 @@ from typing import Final
 
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.people.namesakes import with_username
 from lms_desktop.client.records import decrypt_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -60,4 +61,4 @@ async def load_own_card(session: Session, term: int) -> ReportCard | None:
 
 def card_file_name(card: ReportCard, username: str) -> str:
     """Return a file name that is unique within a term."""
-    return portable_name(f"{card.text.student} ({username}) - {card.text.term}", suffix=".pdf")
+    return portable_name(f"{with_username(card.text.student, username)} - {card.text.term}", suffix=".pdf")

@@ -73,7 +73,7 @@ def _inline(text: str) -> str:
 def _paragraphs(text: str) -> str:
     """Each paragraph takes the direction of its first letter."""
     lines = filter(None, map(str.strip, text.split("\n")))
-    return "".join(f'<p style="margin: 3px 0 0 0">{escape(line)}</p>' for line in lines)
+    return "".join(f'<p style="margin: 6px 0 0 0">{escape(line)}</p>' for line in lines)
 
 
 def _small(text: str) -> str:
@@ -96,7 +96,8 @@ def _heading(text: CardText) -> str:
     facts = (
         (_("Student"), f"<b>{_inline(text.student)}</b>"),
         (_("Class"), _inline(text.group)),
-        (_("Term"), f"{_inline(text.term)}, {escape(format_term_dates(text))}"),
+        (_("Term"), _inline(text.term)),
+        (_("Dates"), _inline(format_term_dates(text))),
         (_("Attendance"), attendance and _inline(attendance)),
     )
     rows = "".join(

@@ -2,8 +2,10 @@
 
 from datetime import date
 
+from msgspec.structs import replace
+
 from lms_desktop.client.gradebook.explanation import format_percent
-from lms_desktop.i18n import _, format_long_date, format_short_date, ngettext
+from lms_desktop.i18n import _, format_formal_date, ngettext
 from lms_desktop.school.deadlines import to_local
 from lms_desktop.school.report_cards.cards import CODE_DIGITS, CardSubject, CardText, ReportCard
 from lms_desktop.school.report_cards.term_reports import AttendanceCounts, ReportedTotal, TermFigures
@@ -23,12 +25,13 @@ def format_grade(figures: TermFigures, override: str) -> str:
 
 
 def format_attendance(counts: AttendanceCounts) -> str:
-    """Format like "Attended 19 of 20, 1 excused absence", or as "" if no lesson was marked."""
+    """Format like "Attended 19 of 20 lessons, 1 excused absence", or as "" if no lesson was marked."""
     attended = counts.present + counts.late
     total = attended + counts.absent + counts.excused
     if not total:
         return ""
-    parts = [_("Attended {attended} of {total}").format(attended=attended, total=total)]
+    lessons = ngettext("Attended {attended} of {n} lesson", "Attended {attended} of {n} lessons", total)
+    parts = [lessons.format(attended=attended, n=total)]
     if counts.late:
         parts.append(ngettext("{n} late arrival", "{n} late arrivals", counts.late).format(n=counts.late))
     if counts.excused:
@@ -58,12 +61,43 @@ def describe_figures(figures: TermFigures) -> str:
 
 def subject_grade(subject: CardSubject) -> str:
     """Return a subject's grade, or say that it has none yet."""
-    return _("Not issued yet") if subject.figures is None else format_grade(subject.figures, subject.override)
+    return _("No grade yet") if subject.figures is None else format_grade(subject.figures, subject.override)
+
+
+def describe_change(name: str, old: str, new: str) -> str:
+    """Say that a figure has changed. An empty one is shown as a dash."""
+    return _("{name} was “{old}” and is now “{new}”.").format(name=name, old=old or "–", new=new or "–")
+
+
+def describe_card_changes(old: CardText, new: CardText) -> list[str]:
+    """Say how a card that is signed now would differ from an earlier one."""
+    changes = []
+    earlier = {subject.title: subject for subject in old.subjects}
+    current = {subject.title: subject for subject in new.subjects}
+    for title in earlier | current:
+        if earlier.get(title) != current.get(title):
+            changes.append(_describe_subject_change(title, earlier.get(title), current.get(title)))
+    if old.attendance != new.attendance:
+        attendance = map(format_attendance, (old.attendance, new.attendance))
+        changes.append(describe_change(_("Attendance"), *attendance))
+    if old.comment != new.comment:
+        changes.append(_("The form tutor's comment was edited."))
+    if replace(old, subjects=new.subjects, attendance=new.attendance, comment=new.comment) != new:
+        changes.append(_("A name or the term's dates have changed."))
+    return changes
+
+
+def _describe_subject_change(title: str, old: CardSubject | None, new: CardSubject | None) -> str:
+    before = subject_grade(old) if old else ""
+    after = subject_grade(new) if new else ""
+    if before != after:
+        return describe_change(title, before, after)
+    return _("The comment or other details from {course} have changed.").format(course=title)
 
 
 def format_term_dates(text: CardText) -> str:
     """Return the first and last day of a card's term."""
-    first, last = (format_short_date(date.fromordinal(day)) for day in (text.first, text.last))
+    first, last = (format_formal_date(date.fromordinal(day)) for day in (text.first, text.last))
     return _("{first} to {last}").format(first=first, last=last)
 
 
@@ -74,8 +108,8 @@ def format_code(code: int) -> str:
 
 def format_signing(name: str, time: int, zone: str) -> str:
     """Say who signed a card and on which day. `time` is in Unix ms."""
-    day = format_long_date(to_local(time, zone).date())
-    return _("Issued by {name} on {date}").format(name=name, date=day)
+    day = format_formal_date(to_local(time, zone).date())
+    return _("Signed by {name} on {date}").format(name=name, date=day)
 
 
 def card_facts(card: ReportCard, zone: str) -> list[tuple[str, str]]:

@@ -13,7 +13,6 @@ from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.marking import MarkSheet
 from lms_desktop.client.attendance.merging import DisputedMark, Lesson
 from lms_desktop.client.attendance.register import (
-    Attendee,
     Register,
     load_register,
     load_taught_course,
@@ -22,6 +21,7 @@ from lms_desktop.client.attendance.register import (
 )
 from lms_desktop.client.attendance.signed_in import list_signed_in
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.people.namesakes import distinct_names
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
@@ -169,7 +169,8 @@ class LessonPage(Page):
             for attendee in self._register.attendees
             if attendee.is_listed_in(lesson) or attendee.student in changes
         ]
-        entries = [self._entry(attendee, lesson, changes) for attendee in attendees]
+        names = distinct_names(attendees)
+        entries = [self._entry(student, name, lesson, changes) for student, name in names.items()]
         self.grid.set_entries(entries)
         self._title.set_full_text(lesson_title(self._key))
         self._status.set_full_text(self._describe_state())
@@ -178,13 +179,12 @@ class LessonPage(Page):
         self._show_notice()
         self._update_buttons()
 
-    def _entry(self, attendee: Attendee, lesson: Lesson, changes: Mapping[int, Mark]) -> RollEntry:
-        student = attendee.student
+    def _entry(self, student: int, name: str, lesson: Lesson, changes: Mapping[int, Mark]) -> RollEntry:
         mark = changes.get(student, lesson.mark_of(student))
         if mark is None:
-            return RollEntry(student, attendee.name, mark, _describe_dispute(lesson.disputes[student]))
+            return RollEntry(student, name, mark, _describe_dispute(lesson.disputes[student]))
         note = _("Signed in at school") if student in self._signed_in else ""
-        return RollEntry(student, attendee.name, mark, note)
+        return RollEntry(student, name, mark, note)
 
     def _describe_state(self) -> str:
         if self._sheet is not None:

@@ -28,6 +28,7 @@ from lms_desktop.client.attendance.register import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.gradebook.explanation import format_percent
+from lms_desktop.client.people.namesakes import distinct_names
 from lms_desktop.i18n import _
 from lms_desktop.school.attendance.attendance import MAX_LESSONS_PER_DAY, Mark
 from lms_desktop.school.courses.courses import CourseRow
@@ -72,11 +73,6 @@ def _count_column(mark: Mark | None) -> Column[StudentTotals]:
         return row.summary.count(mark)
 
     return Column(mark_label(mark), lambda row: str(count(row)), NUMBER_WIDTH, right=True, key=count)
-
-
-def _student_name(row: StudentTotals) -> str:
-    name = row.attendee.name
-    return _("{name} (left)").format(name=name) if row.attendee.has_left else name
 
 
 class AddLessonDialog(Dialog):
@@ -147,12 +143,18 @@ class AttendancePage(Page):
         table.row_selected.connect(lambda _row: self._update_selection_buttons())
         return table
 
+    def _student_name(self, row: StudentTotals) -> str:
+        name = self._names.get(row.attendee.student, row.attendee.name)
+        return _("{name} (left)").format(name=name) if row.attendee.has_left else name
+
     def _build_students(self) -> Table[StudentTotals]:
         def student_of(row: StudentTotals) -> tuple[int, str]:
             return row.attendee.student, row.attendee.name
 
         columns: list[Column[StudentTotals]] = [
-            Column(_("Student"), _student_name, presorted=True, link=student_link(self.context, student_of)),
+            Column(
+                _("Student"), self._student_name, presorted=True, link=student_link(self.context, student_of)
+            ),
             Column(
                 _("Attendance"),
                 lambda row: format_percent(row.summary.percent),
@@ -174,6 +176,7 @@ class AttendancePage(Page):
         unsaved = await marking.load_unsaved_sheets(self.session, register)
         self._course = course
         self._register = register
+        self._names = distinct_names(register.attendees)
         keys = sorted({lesson.key for lesson in register.lessons} | set(unsaved), reverse=True)
         lessons = list(map(register.lesson, keys))
         self.lessons.set_rows(

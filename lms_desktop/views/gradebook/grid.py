@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Sequence
 from operator import attrgetter
 from typing import Any
@@ -26,6 +26,7 @@ from lms_desktop.client.gradebook.explanation import format_percent, format_tota
 from lms_desktop.client.gradebook.terms import term_columns, term_name
 from lms_desktop.client.grading.grade_csv import UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.people.namesakes import distinct_names
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
@@ -117,7 +118,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         self._is_order_in_use = False  # The user has entered a grade since sorting.
         self.unsaved: dict[tuple[int, int], CellEdit] = {}
         self.has_queued_edits = False
-        self._shared_names: set[str] = set()
+        self._names: dict[int, str] = {}
         self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
     def set_columns(self, book: Gradebook) -> None:
@@ -151,12 +152,11 @@ class GradebookModel(RowsModel[GradebookLine]):
         self.endResetModel()
 
     def set_rows(self, rows: Sequence[GradebookLine]) -> None:
-        counts = Counter(line.name for line in rows)
-        self._shared_names = {name for name, count in counts.items() if count > 1}
+        self._names = distinct_names(rows)
         super().set_rows(rows)
 
     def _name_text(self, line: GradebookLine) -> str:
-        name = f"{line.name} ({line.username})" if line.name in self._shared_names else line.name
+        name = self._names.get(line.student, line.name)
         return _("{name} (left)").format(name=name) if line.former else name
 
     def _total_text(self, line: GradebookLine) -> str:

@@ -15,7 +15,7 @@ from lms_desktop.client.gradebook.reports import merge_reports
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards import class_cards, signing
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
-from lms_desktop.client.report_cards.wording import format_attendance, format_grade
+from lms_desktop.client.report_cards.wording import describe_card_changes, format_attendance, format_grade
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject
@@ -48,6 +48,8 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import CellLink, Column, Table
 
 SIDE_WIDTH = 340
+COMMENT_HEIGHT = 110
+"""Leaves room for the teachers' comments, which the tutor reads while writing."""
 MIN_HEADING_LENGTH = 16
 HEADINGS_LENGTH = 56
 """The characters that the subjects' headings share, if that gives each more than the minimum."""
@@ -145,6 +147,7 @@ class ReportCardsPage(Page):
         self._editor = ReportCommentEditor(
             "report_cards", _("Form tutor's &comment"), self.context, self._course
         )
+        self._editor.field.setMaximumHeight(COMMENT_HEIGHT)
         self._editor.edited.connect(self._show_edits)
         self._editor.saved.connect(self._show_edits)
         self._problem = Banner("", "warning")
@@ -179,9 +182,8 @@ class ReportCardsPage(Page):
         if sheet.lines and self.table.selected_row() is None:
             self.table.select(sheet.lines[0].student)
         set_visible(self._release_all, not sheet.course.archived)
-        self._missing.set_message(
-            " ".join(filter(None, (self._describe_missing(), sheet.warning))), "warning"
-        )
+        warnings = (self._describe_missing(), self._describe_earlier_cards(), sheet.warning)
+        self._missing.set_message(" ".join(filter(None, warnings)), "warning")
         self._show_edits()
         if comments is None:
             self._editor.save()  # Text that an earlier visit could not send.
@@ -259,11 +261,24 @@ class ReportCardsPage(Page):
     def _describe_problem(self, line: CardLine) -> str:
         state = self.sheet.state(line)
         problems = [self.sheet.obstacle(line) if line.can_sign else ""]
-        if state is CardState.OUT_OF_DATE:
-            problems.append(_("Something has changed since the card was signed. Print or release it again."))
-        if line.is_visible and state is not CardState.RELEASED:
+        if line.card and state is CardState.OUT_OF_DATE:
+            problems += describe_card_changes(line.card.content.text, self.sheet.card_text(line))
+            problems.append(_("Print or release the card again."))
+        if self._sees_earlier_card(line):
             problems.append(_("The student still sees the earlier card."))
         return " ".join(filter(None, problems))
+
+    def _sees_earlier_card(self, line: CardLine) -> bool:
+        return line.is_visible and self.sheet.state(line) is not CardState.RELEASED
+
+    def _describe_earlier_cards(self) -> str:
+        n = sum(line.can_sign and self._sees_earlier_card(line) for line in self.sheet.lines)
+        text = ngettext(
+            "{n} student still sees an earlier card. Release the new one.",
+            "{n} students still see an earlier card. Release the new ones.",
+            n,
+        )
+        return text.format(n=n) if n else ""
 
     def _open_subjects(self) -> None:
         ClassSubjectsDialog(self, self.context, self.sheet).open()

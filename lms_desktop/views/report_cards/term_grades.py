@@ -260,7 +260,8 @@ class TermGradesPage(Page):
             for group, n in groups.items()
         ]
         note = _("Students see them once their form tutor releases the report cards.")
-        parts = ("\n".join(recipients), "\n".join(skipped), "\n".join(sheet.warnings), note)
+        warnings = [*_describe_blanks(sheet, ready), *sheet.warnings]
+        parts = ("\n".join(recipients), "\n".join(skipped), "\n".join(warnings), note)
         title = ngettext("Issue {n} grade for {term}?", "Issue {n} grades for {term}?", len(ready))
         prompt = ConfirmPrompt(
             title.format(n=len(ready), term=sheet.term.name), "\n\n".join(filter(None, parts)), _("&Issue")
@@ -329,6 +330,18 @@ def _describe_replaced(line: TermLine) -> str:
         comment=other.comment,
         winner=line.issued.row.author_name,
     )
+
+
+def _describe_blanks(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:
+    """Name the students whose card would have no grade, or no comment."""
+    texts = [(line, sheet.text(line).cleaned()) for line in lines]
+    ungraded = [line.tutee.name for line, text in texts if not (text.override or _calculated(line))]
+    uncommented = [line.tutee.name for line, text in texts if not text.comment]
+    blanks = (
+        (_("There is no grade for {names}."), ungraded),
+        (_("There is no comment for {names}."), uncommented),
+    )
+    return [message.format(names=summarize_names(names)) for message, names in blanks if names]
 
 
 def _describe_skipped(sheet: TermSheet, lines: Sequence[TermLine]) -> list[str]:

@@ -85,10 +85,11 @@ async def totals(app: App) -> Element | None:
         for line in book.lines:
             if line.percent is None and not (book.items or line.unreadable):
                 continue
-            total = h("strong", format_total(book.scheme, line.percent))
-            entries.append(
-                row(book.title, summarize_term_totals(book, line), href, "grades", total, colour=colour)
-            )
+            terms = summarize_term_totals(book, line)
+            total = format_total(book.scheme, line.percent)
+            if terms:
+                total = _("{term}: {total}").format(term=_("Whole year"), total=total)
+            entries.append(row(book.title, terms, href, "grades", h("strong", total), colour=colour))
     return rows(_("Course totals"), entries)
 
 
@@ -97,19 +98,20 @@ async def show_course(app: App, course: int) -> Element:
     if not book.lines:
         raise not_found_error()
     line = book.lines[0]
+    term_totals = format_term_totals(book, line)
     terms = [
         _term_details(narrow_to_term(book, term.id), _("{term}: {total}").format(term=name, total=total))
-        for term, (name, total) in zip(book.terms, format_term_totals(book, line), strict=True)
+        for term, (name, total) in zip(book.terms, term_totals, strict=True)
     ]
     total = card(
         total_title(book),
         h("p.score", format_total(book.scheme, line.percent)),
-        facts(explain_total(book, line)),
+        facts([step for step in explain_total(book, line) if step not in term_totals]),
         h("p.muted", explain_scheme(book.scheme)),
     )
     content = h("div.columns", total, _item_rows(book))
     by_term = card(_("Terms"), terms) if terms else None
-    return screen(_("Grades"), content, by_term, subtitle=book.title, back=link("grades"))
+    return screen(_("Grades"), by_term, content, subtitle=book.title, back=link("grades"))
 
 
 def _term_details(book: Gradebook, summary: str) -> Element:

@@ -60,7 +60,7 @@ async def show(app: App, term: int) -> Element:
         map(_subject, text.subjects),
         text.comment and card(_("Form tutor's comment"), h("p.verbatim", text.comment, dir="auto")),
         card("", facts(card_facts(report, session.zone))),
-        subtitle=text.term,
+        subtitle=joined(text.student, text.term),
         back=link("grades"),
     )
 

@@ -192,11 +192,11 @@ def test_card_matches_totals_computed_by_hand(classroom: Classroom) -> None:
             mia.person.name,
             "Form 8B",
             "Autumn (This year)",
-            "Attended 0 of 1, 1 excused absence",
+            "Attended 0 of 1 lesson, 1 excused absence",
             omar.person.name,
             "82.5% (B)",
             "Year so far: 78% (C)",
-            "Attended 2 of 3, 1 late arrival, 1 unexcused absence",
+            "Attended 2 of 3 lessons, 1 late arrival, 1 unexcused absence",
             "Works <b>hard</b>.",
             "A good term.",
         ):
@@ -227,7 +227,7 @@ def test_changes_after_issue_are_shown_and_never_applied_by_themselves(classroom
         sheet = await year.grades()
         assert [sheet.changes(line)[0] for line in sheet.due_lines()] == [
             "Term total was “90%” and is now “50%”.",
-            "Attendance was “–” and is now “Attended 1 of 1”.",
+            "Attendance was “–” and is now “Attended 1 of 1 lesson”.",
         ]
         assert await year.card_states() == 2 * [CardState.RELEASED]
 

@@ -173,3 +173,15 @@ def test_replaced_term_choices_are_shown_and_restored(open_app) -> None:
     omar.wait_until(lambda: "were replaced" not in omar.visible_text())
     scheme = omar.run(load_scheme(session, course))
     assert (scheme.rule_for(item.id).term, scheme.missing_as_zero) == (spring.id, True)
+
+
+def test_status_line_is_readable_on_a_laptop_with_terms(open_app) -> None:
+    ines = open_app("B").sign_in("ines")
+    ines.run(define_terms(ines.window.session))
+    omar = open_app("A").sign_in("omar")
+    omar.window.resize(1366, 768)
+    open_gradebook(omar)
+    omar.page._show_status("Some of your changes will appear after syncing.")
+    omar.settle()
+    assert omar.find("gradebook.term_grades").isVisible()
+    assert not omar.page._status.is_elided

@@ -61,11 +61,12 @@ MIAS_CARD = """
     Report card
     Student Mia Larsen
     Class Form 8B
-    Term Autumn (2027–28), Mon 16 Aug 2027 to Fri 17 Dec 2027
-    Attendance Attended 2 of 2
+    Term Autumn (2027–28)
+    Dates 16 August 2027 to 17 December 2027
+    Attendance Attended 2 of 2 lessons
     History {history}
     Teacher: Omar Haddad · Year so far: {history}
-    Attended 9 of 10, 1 late arrival, 1 excused absence
+    Attended 9 of 10 lessons, 1 late arrival, 1 excused absence
     Argues from the sources.
     Science 52.5%
     Teacher: Omar Haddad · Year so far: 52.5% · 1 missing assignment
@@ -78,11 +79,12 @@ YUSUFS_CARD = """
     Report card
     Student Yusuf Demir
     Class Form 8B
-    Term Autumn (2027–28), Mon 16 Aug 2027 to Fri 17 Dec 2027
-    Attendance Attended 1 of 2, 1 unexcused absence
+    Term Autumn (2027–28)
+    Dates 16 August 2027 to 17 December 2027
+    Attendance Attended 1 of 2 lessons, 1 unexcused absence
     History 72.5% (C)
     Teacher: Omar Haddad · Year so far: 72.5% (C)
-    Attended 8 of 10, 1 late arrival, 2 unexcused absences
+    Attended 8 of 10 lessons, 1 late arrival, 2 unexcused absences
     Caught up well. Be polite in debates.
     Science 87.5%
     Teacher: Omar Haddad · Year so far: 87.5%
@@ -181,7 +183,7 @@ def _check_card(path: Path, expected: str) -> None:
     """Compare all the text of a one-page card, up to its signatures."""
     (page,) = PdfReader(path).pages
     body, _heading, signatures = _words(page.extract_text()).partition(" Signature of the form tutor")
-    assert "Issued by Helen Berg" in signatures
+    assert "Signed by Helen Berg" in signatures
     assert body == _words(expected), body
 
 

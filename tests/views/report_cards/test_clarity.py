@@ -1,0 +1,100 @@
+"""What teachers and form tutors are told before a wrong or empty card reaches a parent."""
+
+import pytest
+from PySide6.QtCore import Qt
+
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.people.people import rename
+from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.client.report_cards.issuing import issue_reports, load_term_sheet
+from lms_desktop.client.report_cards.own_cards import card_file_name
+from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.views.screen.page import Route
+from tests.support.attendance import mark_lesson
+from tests.support.report_cards import add_tutor_group, release_all
+from tests.support.terms import define_terms
+from tests.views.actor import Actor
+from tests.views.course_page import open_tab
+from tests.views.report_cards.test_term_end import go
+
+
+class TermEnd:
+    """Omar teaches a course of three students, and is also their form tutor."""
+
+    def __init__(self, ines: Actor, omar: Actor) -> None:
+        self.omar = omar
+        self.admin = ines.window.session
+        self.staff = omar.window.session
+        self.course = next(row.course for row in omar.run(list_courses(self.staff)) if row.students == 3)
+        self.term, *_later = ines.run(define_terms(self.admin))
+        sheet = omar.run(load_term_sheet(self.staff, course=self.course, term=self.term))
+        self.students = [line.student for line in sheet.lines]
+        self.group = ines.run(add_tutor_group(self.admin, self.staff, self.students))
+
+    async def reissue(self, text: ReportText) -> None:
+        sheet = await load_term_sheet(self.staff, course=self.course, term=self.term)
+        sheet.drafts.edit(self.students[0], text)
+        (await issue_reports(self.staff, sheet, sheet.lines[:1])).raise_if_rejected()
+
+    def mark_present(self, course: int) -> None:
+        today = LessonKey(self.omar.run(school_today(self.staff)))
+        self.omar.run(mark_lesson(self.staff, course, today, {self.students[0]: Mark.PRESENT}))
+
+    def open_cards(self) -> None:
+        go(self.omar, Route("course", self.group))
+        self.cards = open_tab(self.omar, "report_cards")
+
+
+@pytest.fixture
+def end(open_app) -> TermEnd:
+    return TermEnd(open_app("A").sign_in("ines"), open_app("B").sign_in("omar"))
+
+
+def first_column(table) -> list[str]:
+    return [table.rows.columns[0].text(row) for row in table.rows.rows]
+
+
+def test_namesakes_are_told_apart_in_lists_and_on_their_cards(end: TermEnd) -> None:
+    omar = end.omar
+    for student, username in zip(end.students, ("linh", "l.nguyen"), strict=False):
+        omar.run(rename(end.admin, person=student, name="Linh Nguyen", username=username))
+    expected = {"Linh Nguyen (linh)", "Linh Nguyen (l.nguyen)"}
+    go(omar, Route("term_grades", end.course))
+    omar.wait_until(lambda: expected < set(first_column(omar.page.table)))
+    go(omar, Route("gradebook", end.course))
+    assert expected < {omar.page.table.rows.headerData(row, Qt.Orientation.Vertical) for row in range(3)}
+    go(omar, Route("lesson", end.course))
+    assert expected < {entry.name for entry in omar.page.grid.entries}
+    end.mark_present(end.course)
+    go(omar, Route("attendance", end.course))
+    assert expected < set(first_column(omar.find("attendance.students")))
+    end.open_cards()
+    assert expected < set(first_column(end.cards.table))
+    cards = {card.text.student: card for card in omar.run(release_all(end.staff, end.group, end.term))}
+    assert sum("(" in name for name in cards) == 2
+    assert card_file_name(cards["Linh Nguyen (linh)"], "linh").startswith("Linh Nguyen (linh) - ")
+
+
+def test_blank_grades_and_later_changes_are_pointed_out(end: TermEnd) -> None:
+    omar = end.omar
+    go(omar, Route("term_grades", end.course))
+    omar.type("term_grades.grade", "B")
+    omar.type("term_grades.comment", "Works hard.")
+    second = omar.page.sheet.lines[1].tutee.name
+    omar.press("term_grades.issue")
+    prompt = omar.visible_text(omar.dialog("issue_grades"))
+    assert f"There is no grade for {second} and 1 more." in prompt
+    assert f"There is no comment for {second} and 1 more." in prompt
+    omar.press("issue_grades.ok")
+    omar.wait_for_text("3 grades issued")
+    title = omar.page.sheet.course.content.title
+
+    end.open_cards()
+    omar.run(release_all(end.staff, end.group, end.term))
+    omar.run(end.reissue(ReportText("A", "Works hard.")))
+    omar.wait_for_text(f"{title} was “B” and is now “A”.")
+    omar.wait_for_text("1 student still sees an earlier card.")
+    end.mark_present(end.group)
+    omar.wait_for_text("Attendance was “–” and is now “Attended 1 of 1 lesson”.")
