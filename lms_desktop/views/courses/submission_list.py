@@ -327,6 +327,10 @@ STATE_BADGES = {
     submission_list_api.SubmissionState.NOT_ASSIGNED: (N_("Not assigned"), ""),
     submission_list_api.SubmissionState.NOTHING_TO_SUBMIT: (N_("Nothing to submit"), ""),
 }
+TOPIC_STATE_BADGES = STATE_BADGES | {
+    submission_list_api.SubmissionState.NOT_SUBMITTED: (N_("Not posted"), "accent"),
+    submission_list_api.SubmissionState.ON_TIME: (N_("Posted"), "success"),
+}
 
 
 class StudentListPage(Page, PlaceKeeper):
@@ -527,7 +531,8 @@ class SubmissionListPage(StudentListPage):
 
     def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
         assert self.submission_list is not None
-        return STATE_BADGES[self.submission_list.state(status)]
+        badges = TOPIC_STATE_BADGES if status.is_topic else STATE_BADGES
+        return badges[self.submission_list.state(status)]
 
     def _format_note(self, status: SubmissionStatusRow) -> str:
         assert self.submission_list is not None

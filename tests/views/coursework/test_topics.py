@@ -126,3 +126,13 @@ def test_an_optional_discussion_is_announced_but_is_not_due(omar: Actor, open_ap
     assert topic not in {status.assignment for status in omar.run(load_student_overview(mia)).due}
     (entry,) = (entry for entry in omar.run(load_own_grades(mia)) if entry.assignment == topic)
     assert status_badge(entry) == ("Not required", "")
+
+
+def test_the_submissions_tab_says_who_has_posted(omar: Actor, open_app) -> None:
+    topic = publish_topic(omar)
+    mia = open_app("A").sign_in("mia").window.session
+    omar.run(write_post(mia, assignment=topic, text="Yes"))
+    open_coursework(omar, topic)
+    switch_to(omar, Tab.SUBMISSIONS)
+    model = omar.find("submission_list.table").model()
+    assert {model.index(row, 2).data() for row in range(model.rowCount())} == {"Posted", "Not posted"}
