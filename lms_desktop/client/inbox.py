@@ -322,7 +322,7 @@ async def _report_card_items(session: Session) -> list[InboxItem]:
     title = _("Your report card is ready")
     return [
         InboxItem(kind, (kind, row.item), title, session.school, row.released_at or 0, row.slot, row.course)
-        for row in await list_new_cards(session, await session.now_ms())
+        for row in await list_new_cards(session)
     ]
 
 

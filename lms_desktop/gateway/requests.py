@@ -47,6 +47,7 @@ from lms_desktop.school.home_access.gateway import (
 )
 from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate, ThreadPost
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
+from lms_desktop.school.records import RecordSeen
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
@@ -77,6 +78,7 @@ COMMANDS: Final = frozenset(
         TopicPostEdit,
         TopicPostReport,
         TopicRepliesSeen,
+        RecordSeen,
     )
 )
 _READABLE_KINDS: Final = frozenset(

@@ -290,7 +290,16 @@ class RecordDelete(Command):
     items: Annotated[tuple[Number, ...], length_range(1, MAX_RECORDS_PER_COMMAND)]
 
 
+class RecordSeen(Command):
+    """Record that its student has read a version, which clears its notification on every computer."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
+    item: Number
+
+
 register_tables("""
+CREATE TABLE IF NOT EXISTS school_seen_records (item INTEGER PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS school_records (
     item INTEGER PRIMARY KEY,
     type TEXT NOT NULL,
@@ -587,6 +596,16 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
         )
     effects = tuple((key.item, key.recipient) for key, _is_released in shared)
     return RuleResult(effects, changes, course=command.course, count=len({item for item, _to in effects}))
+
+
+@rule(RecordSeen, 304, N_("{who} tried to mark a record as read."), N_("{who} read a record."), since=2)
+def _apply_record_seen(db: Database, command: RecordSeen, ctx: CommandContext) -> RuleResult:
+    """Accept even a version that was replaced or deleted while the command was waiting."""
+    sql = "SELECT course, student FROM school_items WHERE item = ?"
+    course, student = require_row(db, Outcome.UNKNOWN_ITEM, sql, (command.item,))
+    require(student == ctx.author, Outcome.NOT_OWNER)
+    db.execute("INSERT OR IGNORE INTO school_seen_records VALUES (?)", (command.item,))
+    return RuleResult((command.item,), Changes.GRADES, course=course, audited=False, student=student)
 
 
 @rule(

@@ -125,7 +125,14 @@ from lms_desktop.school.quizzes.quizzes import (
     SittingEnd,
     SittingStart,
 )
-from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
+from lms_desktop.school.records import (
+    OwnRecordSave,
+    RecordDelete,
+    RecordSave,
+    RecordSeen,
+    RecordShare,
+    SharedKey,
+)
 from lms_desktop.school.report_cards.tutor_groups import TutorGroupSet
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
@@ -256,6 +263,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     SubmissionAccept: STAFF_OF_THE_STUDENT,
     SubmissionDismiss: STAFF_OF_THE_STUDENT,
     RejectionSeen: STUDENT,
+    RecordSeen: STUDENT,
     UnsentWorkReport: STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
     RegradeWindowSet: STAFF,
@@ -467,6 +475,7 @@ def _build_scenario() -> Scenario:
         OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),
         RecordShare(course, (SharedKey(mark, classroom.ann, WrappedKey(1, b"student")),)),
         RecordDelete(course, (mark,)),
+        RecordSeen(mark),
         GradeFile(assignment, classroom.ann, seed("returned"), 54_321),
         world.make_recovery(epoch=3),
         SchoolEdit("Hill School", "Europe/Paris"),
@@ -523,6 +532,7 @@ def test_command_is_accepted_only_from_allowed_authors(
         TopicPostEdit,
         TopicRepliesSeen,
         OwnRecordSave,
+        RecordSeen,
         ReceiptClaim,
     ],
 )

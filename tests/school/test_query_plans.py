@@ -50,6 +50,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (tutor_groups.list_tutees, (1,)),
     (term_reports.list_received_reports, (1, 1)),
     (cards.list_released_cards, (1,)),
+    (cards.list_unread_cards, (1,)),
     (cards.list_seals, (1,)),
     (gradebook.list_scheme_versions, (1,)),
     (term_reports.list_term_students, (1, 1)),

@@ -1,7 +1,6 @@
 """A student's own report cards."""
 
 from dataclasses import dataclass
-from typing import Final
 
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.file_names import portable_name
@@ -9,12 +8,8 @@ from lms_desktop.client.people.namesakes import with_username
 from lms_desktop.client.records import decrypt_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import DAY
-from lms_desktop.school.records import RecordRow
-from lms_desktop.school.report_cards.cards import ReportCard, list_released_cards
-
-NEW_CARD_MS: Final = 14 * DAY
-"""For this long after its release, a card is announced as new."""
+from lms_desktop.school.records import RecordRow, RecordSeen
+from lms_desktop.school.report_cards.cards import ReportCard, list_released_cards, list_unread_cards
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,20 +30,25 @@ class OwnCard:
         return self.content
 
 
-async def _list_rows(session: Session) -> list[RecordRow]:
+async def list_new_cards(session: Session) -> list[RecordRow]:
+    """Return the released cards that the student has not opened on any computer."""
     if not session.supports(ReportCard):
         return []
-    return await session.query(list_released_cards, session.person.number)
+    return await session.query(list_unread_cards, session.person.number)
 
 
-async def list_new_cards(session: Session, now: int) -> list[RecordRow]:
-    """Return the cards that were released to the student shortly before `now` (Unix ms)."""
-    return [row for row in await _list_rows(session) if (row.released_at or 0) > now - NEW_CARD_MS]
+async def mark_card_seen(session: Session, term: int) -> None:
+    """Clear the notification of the student's card for a term. Without a quorum, it stays."""
+    for row in await list_new_cards(session):
+        if row.slot == term and (await session.status()).quorum:
+            await session.send(RecordSeen(row.item), label=_("Report card marked as read"), wait_s=0)
 
 
 async def load_own_cards(session: Session) -> list[OwnCard]:
     """Return the student's card for each term, including those of former tutor groups, newest first."""
-    rows = await _list_rows(session)
+    if not session.supports(ReportCard):
+        return []
+    rows = await session.query(list_released_cards, session.person.number)
     contents = await decrypt_records(session, rows, ReportCard)
     return list(map(OwnCard, rows, contents))[::-1]
 

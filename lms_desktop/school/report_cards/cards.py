@@ -27,7 +27,7 @@ from lms_desktop.school.report_cards.term_reports import (
     TermFigures,
 )
 from lms_desktop.school.report_cards.tutor_groups import list_tutor_groups, tutor_group_of
-from lms_desktop.school.rules import CommandContext, require
+from lms_desktop.school.rules import CommandContext, require, select_int
 from lms_desktop.school.schema import Database, Hash, Number, Timestamp, length_range
 from lms_desktop.wire import Record
 
@@ -175,6 +175,13 @@ def list_released_cards(db: Database, student: int) -> list[RecordRow]:
     rows = _list_own_records(db, ReportCard.TYPE, student, student)
     newest = {row.slot: row for row in rows}
     return [row for row in rows if newest[row.slot] is row]
+
+
+@query(remote=Remote("student", scoped=False))
+def list_unread_cards(db: Database, student: int) -> list[RecordRow]:
+    """Return those of `list_released_cards` that the student has not opened."""
+    sql = "SELECT count(*) FROM school_seen_records WHERE item = ?"
+    return [row for row in list_released_cards(db, student) if not select_int(db, sql, (row.item,))]
 
 
 class CardCourseRow(Row):

@@ -13,7 +13,7 @@ from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards import checking
 from lms_desktop.client.report_cards.checking import CardCheck, CardVerdict
-from lms_desktop.client.report_cards.own_cards import card_file_name, load_own_card
+from lms_desktop.client.report_cards.own_cards import card_file_name, load_own_card, mark_card_seen
 from lms_desktop.client.report_cards.wording import (
     card_facts,
     describe_figures,
@@ -96,6 +96,7 @@ class OwnCardPage(Page):
             self._subtitle.set_full_text(f"{card.text.student} · {card.text.term}")
             clear_layout(self._panels)
             self._panels.addLayout(vbox(*_card_panels(card, self.context.zone), gap=10))
+            await mark_card_seen(self.session, self._term)
 
     def _choose(self) -> None:
         name = card_file_name(self._card, self.session.person.username)

@@ -73,7 +73,7 @@ async def show(app: App) -> Element:
         session.query(list_unread_replies, student),
     )
     cards, outstanding, with_grades, topic_replies, quizzes = await asyncio.gather(
-        list_new_cards(session, now),
+        list_new_cards(session),
         session.query(list_outstanding_assignments, student, now, accommodations),
         session.query(list_graded_assignments, student, accommodations),
         session.query(list_unread_topic_replies, student),

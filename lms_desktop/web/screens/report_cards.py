@@ -1,7 +1,12 @@
 """The student's report cards. Neither the screens nor the PDF are stored on the device."""
 
 from lms_desktop.client.records import read_blob
-from lms_desktop.client.report_cards.own_cards import card_file_name, load_own_card, load_own_cards
+from lms_desktop.client.report_cards.own_cards import (
+    card_file_name,
+    load_own_card,
+    load_own_cards,
+    mark_card_seen,
+)
 from lms_desktop.client.report_cards.wording import card_facts, describe_figures, subject_grade
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
@@ -52,6 +57,7 @@ def _subject(subject: CardSubject) -> Element:
 async def show(app: App, term: int) -> Element:
     session = await app.session()
     report = await _load(session, term)
+    await mark_card_seen(session, term)
     text = report.text
     download = button(_("Download the PDF"), call("report_cards.save", term=term), "download", "primary")
     return screen(

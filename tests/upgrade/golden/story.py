@@ -49,6 +49,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.report_cards.class_cards import set_subject_expected
 from lms_desktop.client.report_cards.drafts import ReportText
+from lms_desktop.client.report_cards.own_cards import mark_card_seen
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
@@ -534,6 +535,7 @@ class Story:
         await issue_all(self.staff, self.course, term, {self.mia: ReportText("A", "Well argued.")})
         await set_subject_expected(self.staff, course=group, subject=self.course, is_expected=False)
         await release_all(self.staff, group, term, {self.mia: "A good term."})
+        await mark_card_seen(self.mia, term.id)
         await records.save_record(self.staff, SchemeConflictClosed(), course=group, slot=1)
 
     async def _end_year(self) -> None:

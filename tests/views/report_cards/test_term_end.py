@@ -122,12 +122,15 @@ def test_from_the_gradebook_to_the_student(open_app, tmp_path: Path) -> None:
     ines.wait_until_closed("sign_cards")
 
     student = open_app("D").sign_in(username)
-    student.wait_until(
-        lambda: "Your report card is ready" in [item.title for item in student.window.shell.inbox]
-    )
+
+    def is_announced() -> bool:
+        return "Your report card is ready" in [item.title for item in student.window.shell.inbox]
+
+    student.wait_until(is_announced)
     student.press("nav.grades")
     student.choose_menu_item("grades.cards", "grades.cards.0")
     student.wait_for_text("Works hard. Reads widely.")
+    student.wait_until(lambda: not is_announced())
     student.press("report_card.save")
     student.choose_file(copy := tmp_path / "mine.pdf")
     student.wait_until(copy.exists)
