@@ -299,8 +299,6 @@ class TeachingDashboard(DashboardPage):
 
     def _build_question_row(self, card: ThreadSummary) -> QWidget:
         text = " ".join(replace_tex(card.text).split()) or card.error
-        if card.is_from_staff:  # The text is not the student's.
-            text = _("Re: {text}").format(text=text)
         age = _("waiting {age}").format(age=card.age) if card.age else _("new")
         row = list_row(
             f"dashboard.question.{card.question}",

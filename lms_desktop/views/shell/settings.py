@@ -161,8 +161,8 @@ class SettingsPage(Page):
                         ),
                         gap=8,
                     ),
-                    *self._build_report_cards(),
                     Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
+                    *self._build_report_cards(),
                     Card(
                         label(_("This computer"), "section"),
                         label(

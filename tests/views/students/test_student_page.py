@@ -84,7 +84,8 @@ def test_the_dashboard_does_not_attribute_a_staff_message_to_the_student(open_ap
     omar.run(message_students(omar.window.session, course=course, students=[mia.person.number], text="Well?"))
     thread = omar.run(list_own_threads(mia))[0]
     omar.run(post_reply(mia, question=thread.question, text="Tomorrow."))
-    omar.wait_for_text("Re: Well?")
+    omar.wait_for_text("Tomorrow.")
+    assert "Well?" not in omar.visible_text()
 
 
 def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:

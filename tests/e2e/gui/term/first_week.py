@@ -104,8 +104,8 @@ async def follow_up(story: Story) -> None:
     await omar.wait_for_text("Source questions")
     assert "Read chapter 4" not in omar.texts()
     await story.photograph("student-page", omar)
-    await omar.click_text(REMINDER)
-    await omar.wait_for_text(REPLY)
+    await omar.click_text(REPLY)
+    await omar.wait_for_text(REMINDER)
     await story.photograph("thread", omar)
 
 
