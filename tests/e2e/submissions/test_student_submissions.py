@@ -21,6 +21,7 @@ from lms_desktop.client.submissions import due_dates, my_submissions, receipts, 
 from lms_desktop.client.submissions.student_assignment import load_assignment_details, unsubmit
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.announcements import Announcement
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from tests.client import pdfs
@@ -235,6 +236,7 @@ def make_deadline(
         "due": due,
         "reason": deadlines.DeadlineSource.EXTENSION if extended else deadlines.DeadlineSource.ASSIGNMENT,
         "submission": 1,
+        "submission_type": SubmissionType.FILES,
         "graded_submission": 1,
         "released": 1 if graded else None,
     }

@@ -12,7 +12,9 @@ from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.client.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.school.courses.announcements import Announcement, AnnouncementRow
+from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.courses.materials import Material, MaterialRow
 from lms_desktop.school.deadlines import DAY, DeadlineSource
@@ -32,8 +34,9 @@ NOW = 1_800_000_000_000
 
 @pytest.fixture
 def context(themed_app) -> Any:
-    session = SimpleNamespace(person=SimpleNamespace(name="Mia Larsen"), school="Harbour School")
-    return SimpleNamespace(session=session, messages=Notifier(), zone="Europe/Oslo")
+    session: Any = SimpleNamespace(person=SimpleNamespace(name="Mia Larsen"), school="Harbour School")
+    attention = AttentionTracker(session)
+    return SimpleNamespace(session=session, messages=Notifier(), zone="Europe/Oslo", attention=attention)
 
 
 BLANK = SubmissionStatusRow(*[None] * len(SubmissionStatusRow.__struct_fields__))
@@ -48,6 +51,7 @@ def due(number: int, title: str = "Essay") -> SubmissionStatusRow:
         title=f"{title} {number}",
         due=now_ms() + 30 * DAY,
         reason=DeadlineSource.ASSIGNMENT,
+        submission_type=SubmissionType.FILES,
     )
 
 
