@@ -39,8 +39,8 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, 
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
-from lms_desktop.views.widgets.places import PlaceKeeper, take_place
 from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 
 class _OverrideDialog(FormDialog):
@@ -333,7 +333,7 @@ TOPIC_STATE_BADGES = STATE_BADGES | {
 }
 
 
-class StudentListPage(Page, PlaceKeeper):
+class StudentListPage(Page, ViewStateMixin):
     """Base class for pages that show a filterable table of students with CSV export."""
 
     def __init__(
@@ -383,11 +383,11 @@ class StudentListPage(Page, PlaceKeeper):
         self.title.setText(title)
         self.summary.setText(summary)
         self.statuses = statuses
-        if (index := take_place(self)) is not None:
+        if (index := pop_view_state(self)) is not None:
             self.filter.setCurrentIndex(index)
         self.apply_filter()
 
-    def place(self) -> int:
+    def view_state(self) -> int:
         return self.filter.currentIndex()
 
     def apply_filter(self) -> None:

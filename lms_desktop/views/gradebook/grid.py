@@ -33,9 +33,9 @@ from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
 from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.places import PlaceKeeper, TablePlace, take_place
 from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel, is_link_key
 from lms_desktop.views.widgets.theme import theme
+from lms_desktop.views.widgets.view_state import TableViewState, ViewStateMixin, pop_view_state
 
 FIRST_ITEM_COLUMN = 1
 """In a course without terms. Each term's total adds a column before it."""
@@ -348,7 +348,7 @@ class _GradeDelegate(QStyledItemDelegate):
             self._model.enter(index, editor.text(), editor.before)
 
 
-class GradeGrid(QTableView, PlaceKeeper):
+class GradeGrid(QTableView, ViewStateMixin):
     """Emits `open_requested` on Enter and `paste_requested(text)`.
 
     Emits `student_clicked(line)` on a click on a name, or on Alt+Enter in its row.
@@ -401,21 +401,21 @@ class GradeGrid(QTableView, PlaceKeeper):
             self.rows.set_rows([shown.get(key, line) for key, line in lines.items()])
         if selected is not None and not self.currentIndex().isValid():
             self._select_cell(*selected)
-        if place := take_place(self):
-            QTimer.singleShot(0, self, lambda: self._return_to(place))  # once the page has shown the grid
+        if state := pop_view_state(self):
+            QTimer.singleShot(0, self, lambda: self._return_to(state))  # once the page has shown the grid
 
-    def place(self) -> TablePlace:
+    def view_state(self) -> TableViewState:
         index = self.currentIndex()
         cell = (self.rows.row_at(index.row()).student, index.column()) if index.isValid() else None
-        return TablePlace.of(self, cell)
+        return TableViewState.of(self, cell)
 
-    def _return_to(self, place: TablePlace) -> None:
-        place.restore_order(self)
+    def _return_to(self, state: TableViewState) -> None:
+        state.restore_order(self)
         students = list(map(_STUDENT, self.rows.rows))
-        student, column = place.selection or (None, 0)
+        student, column = state.selection or (None, 0)
         if student in students:
             self.setCurrentIndex(self.rows.index(students.index(student), column))
-        place.restore_view(self)
+        state.restore_view(self)
 
     def show_term(self, term: int | None) -> None:
         """Hide the totals and columns of everything but the term with this ID. None shows them all."""

@@ -57,7 +57,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction
-from lms_desktop.views.widgets.places import PlaceKeeper, take_place
+from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 PAINT_DELAY_S = 0.05  # lets Qt paint what is already loaded before background work competes with it
 _LINE_AREAS = Changes.GRADES | Changes.SUBMISSIONS | Changes.PROGRESS
@@ -69,7 +69,7 @@ _EXPORTS = {
 }
 
 
-class GradebookPage(Page, PlaceKeeper):
+class GradebookPage(Page, ViewStateMixin):
     """The Gradebook tab of a course."""
 
     reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES | Changes.SCHOOL
@@ -202,12 +202,12 @@ class GradebookPage(Page, PlaceKeeper):
         """Show what the page is waiting for or, if `text` is empty, how to enter grades."""
         self._status.set_full_text(text or _("Type or paste points. EX exempts."))
 
-    def place(self) -> tuple[bool, bool]:
+    def view_state(self) -> tuple[bool, bool]:
         return self._drafts.isChecked(), self._former.isChecked()
 
     def _restore_options(self) -> None:
-        if place := take_place(self):
-            has_drafts, has_former = place
+        if state := pop_view_state(self):
+            has_drafts, has_former = state
             with QSignalBlocker(self._drafts), QSignalBlocker(self._former):
                 self._drafts.setChecked(has_drafts)
                 self._former.setChecked(has_former)

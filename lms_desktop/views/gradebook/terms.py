@@ -16,14 +16,14 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.views.widgets.common import ElidedLabel, divider, hbox, label, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import check_box, line_edit
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.places import PlaceKeeper, take_place
+from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 WEIGHT_WIDTH = 120
 TERM_WIDTH = 260
 PERIOD_CHARACTERS = 12
 
 
-class PeriodSelector(DropDown, PlaceKeeper):
+class PeriodSelector(DropDown, ViewStateMixin):
     """Chooses the whole year or a term. Its data is the term's ID or None. It is hidden without terms."""
 
     def __init__(self, object_name: str) -> None:
@@ -39,11 +39,11 @@ class PeriodSelector(DropDown, PlaceKeeper):
         if entries != self._entries:  # a reload must not disturb the open list
             self._entries = entries
             self.replace_items(entries)
-        if term := take_place(self):
+        if term := pop_view_state(self):
             self.setCurrentIndex(max(self.findData(term), 0))
         set_visible(self, bool(entries))
 
-    def place(self) -> object:
+    def view_state(self) -> object:
         return self.currentData()
 
 

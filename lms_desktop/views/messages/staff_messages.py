@@ -22,8 +22,8 @@ from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
 from lms_desktop.views.widgets.common import EmptyState, button, hbox, label, shortcut, vbox, wrap_layout
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.places import PlaceKeeper, take_place
 from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 INITIAL_WIDTHS = (420, 590)  # list, thread
 MIN_WIDTHS = (290, 420)
@@ -48,7 +48,7 @@ def _filter_value(summary: ThreadSummary) -> ThreadState | str:
     return SENT if is_sent_by_staff(summary) else summary.state
 
 
-class StaffMessagesPage(ThreadPage, PlaceKeeper):
+class StaffMessagesPage(ThreadPage, ViewStateMixin):
     """The threads of all courses that the user teaches. The route's `item` preselects one."""
 
     shortcut_help = (
@@ -123,12 +123,12 @@ class StaffMessagesPage(ThreadPage, PlaceKeeper):
         }.items():
             shortcut(self, key, action)
 
-    def place(self) -> int | None:
+    def view_state(self) -> int | None:
         selected = self.list.selected_row()
         return selected.question if selected else None
 
     async def load(self) -> None:
-        self._requested = take_place(self) or self._requested
+        self._requested = pop_view_state(self) or self._requested
         self.show_questions(await api.list_course_threads(self.session))
 
     def _compose(self) -> None:

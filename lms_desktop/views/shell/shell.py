@@ -73,11 +73,11 @@ from lms_desktop.views.widgets.dialogs import PROJECTOR_KEY, SESSION_SHORTCUTS
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
-from lms_desktop.views.widgets.places import Places, collect_places, offer_places
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.status_bar import StatusMessage
 from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
 from lms_desktop.views.widgets.unsynced_banner import EventBridge
+from lms_desktop.views.widgets.view_state import ViewStates, collect_view_states, set_view_states
 
 LOCKED_SOURCE = "locked"
 MAX_HISTORY = 50
@@ -141,7 +141,7 @@ class Shell(QWidget):
         self._notifier = DesktopNotifier(self, preferences)
         self._notifier.opened.connect(self._on_notification_clicked)
         self._route = Route("")
-        self._history: list[tuple[Route, int, Places]] = []  # each page with its selected tab
+        self._history: list[tuple[Route, int, ViewStates]] = []  # each page with its selected tab
         self._unsubmitted: dict[int, str] = {}
         self._edited_count = 0  # files whose changes exist only on this computer
         self._connected = True
@@ -289,7 +289,11 @@ class Shell(QWidget):
             return
         if self.page is not None:
             tabs = self._page_tabs()
-            visit = (self._route, tabs.currentIndex() if tabs is not None else 0, collect_places(self.page))
+            visit = (
+                self._route,
+                tabs.currentIndex() if tabs is not None else 0,
+                collect_view_states(self.page),
+            )
             self._history = [*self._history, visit][-MAX_HISTORY:]
         if self.sidebar.has_route(route) and route.item is None:
             self._history = []
@@ -298,10 +302,10 @@ class Shell(QWidget):
     def go_back(self) -> None:
         """Return to the previous page, its selected tab and the user's place in its lists."""
         if self._history and self._exam.route is None:
-            route, tab, places = self._history.pop()
+            route, tab, states = self._history.pop()
             self._show_page(route)
             assert self.page is not None
-            offer_places(self.page, places)
+            set_view_states(self.page, states)
             if (tabs := self._page_tabs()) is not None:
                 tabs.setCurrentIndex(tab)
 

@@ -225,9 +225,11 @@ def _build_totals(standing: CourseStanding, zone: str) -> list[QWidget]:
     year = format_total(book.scheme, standing.line.percent)
     figures = [_build_figure(_("Year total") if book.terms else _("Course total"), year)]
     today = to_local(now_ms(), zone).date()
-    begun = [pair for pair in zip(book.terms, standing.line.terms, strict=True) if pair[0].first_day <= today]
-    if begun:  # During the holidays, the term that has just ended is of interest.
-        term, total = begun[-1]
+    started = [
+        pair for pair in zip(book.terms, standing.line.terms, strict=True) if pair[0].first_day <= today
+    ]
+    if started:  # During the holidays, the term that has just ended is of interest.
+        term, total = started[-1]
         figures.append(_build_figure(term_name(book.terms, term), format_total(book.scheme, total.percent)))
     if standing.is_current:
         figures.append(_build_figure(_("Missing"), str(len(standing.missing))))

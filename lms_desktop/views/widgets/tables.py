@@ -50,8 +50,8 @@ from PySide6.QtWidgets import (
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
 from lms_desktop.views.widgets.icons import icon
-from lms_desktop.views.widgets.places import PlaceKeeper, TablePlace, take_place
 from lms_desktop.views.widgets.theme import theme
+from lms_desktop.views.widgets.view_state import TableViewState, ViewStateMixin, pop_view_state
 
 ROW_HEIGHT = 40
 PADDING = 11  # on each side of cells and headers: 3 from Qt and 8 from the style sheet
@@ -356,7 +356,7 @@ class PillDelegate(QStyledItemDelegate):
         return QSize(super().sizeHint(option, index).width() + 24, ROW_HEIGHT)
 
 
-class Table(QTableView, PlaceKeeper, Generic[Row]):
+class Table(QTableView, ViewStateMixin, Generic[Row]):
     """A read-only table with row selection.
 
     Emits `row_activated(row)` on Enter or double-click, and `row_selected(row or None)` when the selection
@@ -424,17 +424,17 @@ class Table(QTableView, PlaceKeeper, Generic[Row]):
             self._restore_selection(selected_ids)
         self._resize_columns()
         self.updateGeometry()
-        if rows and (place := take_place(self)):
-            QTimer.singleShot(0, self, lambda: self._return_to(place))  # after the page's own selection
+        if rows and (state := pop_view_state(self)):
+            QTimer.singleShot(0, self, lambda: self._return_to(state))  # after the page's own selection
 
-    def place(self) -> TablePlace:
-        return TablePlace.of(self, {self._identity(row) for row in self.selected_rows()})
+    def view_state(self) -> TableViewState:
+        return TableViewState.of(self, {self._identity(row) for row in self.selected_rows()})
 
-    def _return_to(self, place: TablePlace) -> None:
-        place.restore_order(self)
-        if any(self._identity(row) in place.selection for row in self.rows.rows):
-            self._restore_selection(place.selection)
-        place.restore_view(self)
+    def _return_to(self, state: TableViewState) -> None:
+        state.restore_order(self)
+        if any(self._identity(row) in state.selection for row in self.rows.rows):
+            self._restore_selection(state.selection)
+        state.restore_view(self)
 
     def set_columns(self, columns: Sequence[Column[Row]]) -> None:
         """Replace the columns of a table that is not sortable, keeping the selection."""

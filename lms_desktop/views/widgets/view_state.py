@@ -1,6 +1,6 @@
-"""Lets Back return to the same place in a page: the same filter, order, selection and scroll position.
+"""Lets Back restore a page's view state: its filter, order, selection and scroll position.
 
-A page is built anew each time, and its lists are filled later. So each widget takes its own place when ready.
+A page is built anew each time, and its lists are filled later. So each widget restores its own when ready.
 """
 
 from __future__ import annotations
@@ -11,54 +11,54 @@ from typing import Any
 from PySide6.QtCore import QObject, Qt
 from PySide6.QtWidgets import QTableView, QWidget
 
-_PLACES_PROPERTY = "places"
+_VIEW_STATES_PROPERTY = "view_states"
 
 
-class PlaceKeeper:
-    """A mixin for a widget. It calls `take_place` once it can return to what `place` returned."""
+class ViewStateMixin:
+    """A mixin for a widget. It calls `pop_view_state` once it can restore what `view_state` returned."""
 
-    def place(self) -> object:
+    def view_state(self) -> object:
         """Return where the user is. It must hold no decrypted content, because it survives locking."""
         raise NotImplementedError
 
 
 @dataclass(frozen=True, slots=True)
-class Places:
-    """The places of a page's widgets, by class and object name."""
+class ViewStates:
+    """The view states of a page's widgets, by class and object name."""
 
     by_widget: dict[tuple[type, str], object]
 
 
-def collect_places(page: QWidget) -> Places:
-    """Return the places of a page and of its visible widgets."""
+def collect_view_states(page: QWidget) -> ViewStates:
+    """Return the view states of a page and of its visible widgets."""
     widgets = (page, *page.findChildren(QWidget))
-    return Places(
+    return ViewStates(
         {
-            (type(widget), widget.objectName()): widget.place()
+            (type(widget), widget.objectName()): widget.view_state()
             for widget in widgets
-            if isinstance(widget, PlaceKeeper) and widget.isVisible()
+            if isinstance(widget, ViewStateMixin) and widget.isVisible()
         }
     )
 
 
-def offer_places(page: QWidget, places: Places) -> None:
-    """Make places available to a new page and to its widgets, including those that it creates later."""
-    page.setProperty(_PLACES_PROPERTY, places)
+def set_view_states(page: QWidget, states: ViewStates) -> None:
+    """Make view states available to a new page and to its widgets, including those that it creates later."""
+    page.setProperty(_VIEW_STATES_PROPERTY, states)
 
 
-def take_place(widget: QWidget) -> Any:
-    """Return the place to which a widget should return, only once, or None."""
+def pop_view_state(widget: QWidget) -> Any:
+    """Return the view state that a widget should restore, only once, or None."""
     ancestor: QObject | None = widget
     while ancestor is not None:
-        if (places := ancestor.property(_PLACES_PROPERTY)) is not None:
-            return places.by_widget.pop((type(widget), widget.objectName()), None)
+        if (states := ancestor.property(_VIEW_STATES_PROPERTY)) is not None:
+            return states.by_widget.pop((type(widget), widget.objectName()), None)
         ancestor = ancestor.parent()
     return None
 
 
 @dataclass(frozen=True, slots=True)
-class TablePlace:
-    """A place in a table. What identifies the `selection` is up to the table."""
+class TableViewState:
+    """The view state of a table. What identifies the `selection` is up to the table."""
 
     selection: Any
     sort_column: int
@@ -68,8 +68,8 @@ class TablePlace:
     has_focus: bool
 
     @classmethod
-    def of(cls, table: QTableView, selection: object) -> TablePlace:
-        """Return the place that a table is showing."""
+    def of(cls, table: QTableView, selection: object) -> TableViewState:
+        """Return the current view state of a table."""
         header = table.horizontalHeader()
         return cls(
             selection,
