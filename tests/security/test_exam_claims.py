@@ -19,7 +19,7 @@ from lms_desktop.client.quizzes.proctoring import (
     load_taught_attempts,
     start_sitting,
 )
-from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper
+from lms_desktop.client.quizzes.publishing import load_staff_questions, load_student_questions
 from lms_desktop.client.quizzes.submitting import submit_answers
 from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
 from lms_desktop.client.records import save_record
@@ -47,11 +47,11 @@ def test_only_the_sitting_can_read_an_exam_and_only_staff_its_answer_key(room: C
         early, late = room.students
         quiz = await open_exam(room.instructor, room.course, [early])
         assert quiz.key is None
-        paper = await load_student_paper(early, quiz)
-        assert paper.answer_key is None
-        assert b"SECRET" not in encode(paper.content)
+        question_set = await load_student_questions(early, quiz)
+        assert question_set.answer_key is None
+        assert b"SECRET" not in encode(question_set.content)
         with pytest.raises(CannotDecryptError):
-            await load_staff_paper(early, quiz)
+            await load_staff_questions(early, quiz)
         with pytest.raises(CannotDecryptError, match="Ask your instructor to start it"):
             await start_attempt(late, quiz.assignment)
         await start_sitting(room.instructor, quiz, [late.person.number])

@@ -141,12 +141,12 @@ def test_newer_course_draft_is_not_hidden(room: Classroom) -> None:
     asyncio.run(scenario())
 
 
-def test_paper_with_a_newer_question_type_does_not_open(room: Classroom) -> None:
+def test_quiz_with_a_newer_question_type_does_not_open(room: Classroom) -> None:
     async def scenario() -> None:
         mia, row = room.students[0], await get_assignment(room.instructor, room.assignment)
         quiz = await publishing.publish_quiz(room.instructor, room.course, row.content, sample_quiz("essay"))
         with patch.dict(BODY_TYPES, clear=True), pytest.raises(UpdateRequiredError):
-            await publishing.load_student_paper(mia, await publishing.load_quiz(mia, quiz))
+            await publishing.load_student_questions(mia, await publishing.load_quiz(mia, quiz))
 
     asyncio.run(scenario())
 

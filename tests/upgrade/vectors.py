@@ -26,7 +26,7 @@ from lms_desktop.client.gradebook.book import (
     calculate_line,
 )
 from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.client.quizzes.publishing import QuizPaper
+from lms_desktop.client.quizzes.publishing import QuestionSet
 from lms_desktop.client.submissions.scores import Score
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.courses import Course, CourseRow
@@ -46,11 +46,11 @@ class Draw(msgspec.Struct, tag="draw"):
     attempts: tuple[int, ...]
 
     def compute(self) -> Any:
-        paper = QuizPaper(self.content, self.content_key, None)
+        question_set = QuestionSet(self.content, self.content_key, None)
         return [
             [
                 [prompt.item, prompt.points, [list(field.order) for field in prompt.fields]]
-                for prompt in paper.draw(self.student, number)
+                for prompt in question_set.draw(self.student, number)
             ]
             for number in self.attempts
         ]

@@ -11,7 +11,7 @@ from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import build_key
-from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -74,7 +74,7 @@ async def load_questions(session: Session, quiz: Coursework) -> QuizKey:
         key = await build_key(bank, plan)
         items = bank.items
         return replace(key, items=tuple(items[number] for number in key.sources))
-    published = (await load_staff_paper(session, await load_quiz(session, quiz.record))).answer_key
+    published = (await load_staff_questions(session, await load_quiz(session, quiz.record))).answer_key
     assert published is not None
     await bank.load()
     ordered = list(published.items)

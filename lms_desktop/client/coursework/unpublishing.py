@@ -14,7 +14,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, save_quiz
 from lms_desktop.client.quizzes.lost_starts import read_start_copies
 from lms_desktop.client.quizzes.publishing import (
     load_quiz,
-    load_staff_paper,
+    load_staff_questions,
     require_quiz_drafts,
 )
 from lms_desktop.client.records import load_records
@@ -46,7 +46,7 @@ async def unpublish_quiz(session: Session, work: Coursework) -> None:
     bank = ItemBank(session, work.course)
     load_plan = copy_questions if await _is_corrected(session, quiz) else duplicate_questions
     draft = as_quiz_draft(work.content, await load_plan(session, work, bank))
-    key = (await load_staff_paper(session, quiz)).answer_key
+    key = (await load_staff_questions(session, quiz)).answer_key
     assert key is not None
     if draft.points == key.points:
         draft = replace(draft, points=0)

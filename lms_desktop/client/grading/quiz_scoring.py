@@ -65,7 +65,7 @@ from lms_desktop.client.quizzes.collecting import (
     collect_attempts,
     load_attempt_histories,
 )
-from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_staff_paper
+from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_staff_questions
 from lms_desktop.client.quizzes.review import encode_review, read_review, review_record
 from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
@@ -142,7 +142,7 @@ class QuizResults:
     """
 
     quiz: QuizRow
-    paper: QuizPaper
+    question_set: QuestionSet
     key: QuizKey
     grading_list: GradingList
     histories: Mapping[int, list[AttemptHistory]]
@@ -204,7 +204,7 @@ class QuizResults:
     def _compute(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
         given = {response.item: response for response in version.save.answers.responses}
         scored = []
-        for prompt in history.prompts(self.paper):
+        for prompt in history.prompts(self.question_set):
             response = given.get(prompt.item, Response(prompt.item))
             item = self.key.items[prompt.item]
             mark = self.mark(version, response)
@@ -347,7 +347,7 @@ class QuizScorer:
         self._score_lock = session.grade_locks[assignment, 0]  # shared by all scorers of this quiz
 
     async def load(self, *, reread: bool = False) -> QuizResults:
-        """Return the current results. Raises like `load_staff_paper`.
+        """Return the current results. Raises like `load_staff_questions`.
 
         Args:
             reread: Also look for autosaves that have turned up since their attempt was read.
@@ -360,12 +360,12 @@ class QuizScorer:
                 session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
             )
             versions = [record.row.item for record in keys]
-            paper = (
-                last.paper
+            question_set = (
+                last.question_set
                 if last and versions == self._key_versions and quiz.settings == last.quiz.settings
-                else await load_staff_paper(session, quiz)
+                else await load_staff_questions(session, quiz)
             )
-            assert paper.answer_key is not None
+            assert question_set.answer_key is not None
             grading_list = await load_grading_list(
                 session,
                 assignment=quiz.assignment,
@@ -376,8 +376,8 @@ class QuizScorer:
             histories = await self._load_histories(quiz, grading_list, None if reread else last)
             results = QuizResults(
                 quiz,
-                paper,
-                paper.answer_key,
+                question_set,
+                question_set.answer_key,
                 grading_list,
                 histories,
                 await self._load_marks(quiz),

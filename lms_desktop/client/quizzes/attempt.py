@@ -28,7 +28,7 @@ from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_val
 from lms_desktop.client.quizzes import autosaves
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers, AttemptPresence, SignedAnswers
 from lms_desktop.client.quizzes.lost_starts import read_start_copies, save_start_copy
-from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_student_paper
+from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_student_questions
 from lms_desktop.client.quizzes.submitting import (
     list_queued_attempts,
     read_submitted_answers,
@@ -106,13 +106,18 @@ class QuizAttempt:
     """
 
     def __init__(
-        self, session: Session, quiz: QuizRow, paper: QuizPaper, point: _ResumePoint, clock: AttemptClock
+        self,
+        session: Session,
+        quiz: QuizRow,
+        question_set: QuestionSet,
+        point: _ResumePoint,
+        clock: AttemptClock,
     ) -> None:
         self.quiz = quiz
         self.row = point.row
-        self.paper = paper
+        self.question_set = question_set
         self.clock = clock
-        self.prompts = paper.draw(self.row.student, self.row.number)
+        self.prompts = question_set.draw(self.row.student, self.row.number)
         self.extra_percent = 0
         self.ack: ValueAck | None = None
         self._save_error: ClientError | None = None
@@ -481,7 +486,7 @@ async def start_attempt(
         return await resume_attempt(session, assignment, monotonic)
     quiz = await load_quiz(session, assignment)
     # Whatever can fail must do so before the timer starts.
-    paper = await load_student_paper(session, quiz)
+    question_set = await load_student_questions(session, quiz)
     if quiz.settings.minutes or is_reopened(rows):
         await load_own_extra_time(session, quiz.course)
     number = next_attempt_number(rows)
@@ -515,7 +520,7 @@ async def start_attempt(
         raise _no_quorum_error(_("Stay here and tell your instructor. It will start when they are back."))
     clock = AttemptClock(rows[-1].started, monotonic)
     return await _open_attempt(
-        session, quiz, paper, _ResumePoint(rows[-1], key, carried_over, None, blobs), clock
+        session, quiz, question_set, _ResumePoint(rows[-1], key, carried_over, None, blobs), clock
     )
 
 
@@ -578,9 +583,13 @@ async def _reachable_blobs(session: Session, save: SignedAnswers | None) -> froz
 
 
 async def _open_attempt(
-    session: Session, quiz: QuizRow, paper: QuizPaper, point: _ResumePoint, clock: AttemptClock
+    session: Session,
+    quiz: QuizRow,
+    question_set: QuestionSet,
+    point: _ResumePoint,
+    clock: AttemptClock,
 ) -> QuizAttempt:
-    attempt = QuizAttempt(session, quiz, paper, point, clock)
+    attempt = QuizAttempt(session, quiz, question_set, point, clock)
     if not quiz.settings.practice:
         with contextlib.suppress(NodeRequestError):  # The first autosave reports a full store.
             await save_start_copy(session, point.row, point.key, clock.now_ms())
@@ -611,7 +620,7 @@ async def resume_attempt(
     }
     key = session.decryptor.decrypt_as_student(secrets[row.attempt], AttemptSecret).key
     access = {row.attempt: autosaves.AttemptAccess(student, key)}
-    paper = await load_student_paper(session, quiz)
+    question_set = await load_student_questions(session, quiz)
     saves, heartbeats = await asyncio.gather(
         autosaves.read_autosaves(session, quiz, access),
         autosaves.read_presence(session, quiz, access, thorough=True),
@@ -623,7 +632,7 @@ async def resume_attempt(
     await clock.sync(session)
     blobs = await _reachable_blobs(session, newest)
     point = _ResumePoint(row, key, newest, heartbeat, blobs, any(head.is_quarantined for head in heads))
-    return await _open_attempt(session, quiz, paper, point, clock)
+    return await _open_attempt(session, quiz, question_set, point, clock)
 
 
 async def find_running_exam(session: Session) -> AttemptRow | None:

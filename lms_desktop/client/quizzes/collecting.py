@@ -12,7 +12,7 @@ from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError
 from lms_desktop.client.quizzes.autosaves import RETENTION_S, SignedAnswers, distinct_saves, read_autosaves
 from lms_desktop.client.quizzes.proctoring import GRACE_MS, load_taught_attempts
-from lms_desktop.client.quizzes.publishing import QuizPaper
+from lms_desktop.client.quizzes.publishing import QuestionSet
 from lms_desktop.client.quizzes.submitting import (
     list_queued_attempts,
     match_autosaves,
@@ -93,9 +93,9 @@ class AttemptHistory:
         version = first or version
         return version.submission.penalty_time if version and version.submission else None
 
-    def prompts(self, paper: QuizPaper) -> tuple[ItemPrompt, ...]:
+    def prompts(self, question_set: QuestionSet) -> tuple[ItemPrompt, ...]:
         """Return the questions that the student saw."""
-        return paper.draw(self.row.student, self.number)
+        return question_set.draw(self.row.student, self.number)
 
 
 async def load_attempt_histories(

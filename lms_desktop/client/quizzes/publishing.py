@@ -53,7 +53,7 @@ _SEED_TAG: Final = domain_tag("attempt-seed")
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class QuizPaper:
+class QuestionSet:
     """A quiz's decrypted questions. `answer_key` is set for staff, and for students in a practice quiz."""
 
     content: QuizContent
@@ -64,10 +64,10 @@ class QuizPaper:
         """Return the questions of a student's attempt. The student cannot choose the seed."""
         return self.content.draw(keyed_hash(self.content_key, _SEED_TAG, encode((student, number))))
 
-    def with_every_question(self) -> "QuizPaper":
+    def with_every_question(self) -> "QuestionSet":
         """Return a copy whose random draws take their whole pools."""
         slots = tuple(replace(slot, count=len(slot.pool)) for slot in self.content.slots)
-        return QuizPaper(replace(self.content, slots=slots), self.content_key, self.answer_key)
+        return QuestionSet(replace(self.content, slots=slots), self.content_key, self.answer_key)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -235,7 +235,7 @@ async def load_quiz(session: Session, assignment: int) -> QuizRow:
     return rows[0]
 
 
-async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
+async def load_student_questions(session: Session, quiz: QuizRow) -> QuestionSet:
     """Decrypt a quiz's questions for the signed-in student.
 
     Raises:
@@ -245,19 +245,19 @@ async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
     content_key = quiz.key or await _released_key(session, quiz)
     if corrected := await find_practice_key(session, quiz):
         encoded = await read_blob(session, corrected)
-        return await asyncio.to_thread(_paper_with_answers, encoded, content_key, quiz.settings)
+        return await asyncio.to_thread(_questions_with_answers, encoded, content_key, quiz.settings)
     size = (await get_manifest(session.link, quiz.manifest)).total_size
     chunks = [chunk async for chunk in StoredFiles(session.link, quiz.manifest, None, ()).read_range(0, size)]
 
-    def read() -> QuizPaper:
+    def read() -> QuestionSet:
         plaintext = unpad(decrypt(content_key, b"".join(chunks), _CONTENT_TAG))
         if quiz.settings.practice:
-            return _paper_with_answers(plaintext, content_key, quiz.settings)
+            return _questions_with_answers(plaintext, content_key, quiz.settings)
         with as_update_required():
             content = decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES)
         if any(prompt.kind not in BODY_TYPES for prompt in content.prompts):
             raise UpdateRequiredError
-        return QuizPaper(replace(content, settings=quiz.settings), content_key, None)
+        return QuestionSet(replace(content, settings=quiz.settings), content_key, None)
 
     try:
         return await asyncio.to_thread(read)
@@ -278,7 +278,7 @@ async def find_practice_key(session: Session, quiz: QuizRow) -> RecordBlob | Non
     return None if record is None else record.content.blob
 
 
-async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
+async def load_staff_questions(session: Session, quiz: QuizRow) -> QuestionSet:
     """Decrypt a quiz with its current answer key.
 
     Raises:
@@ -293,10 +293,14 @@ async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
             _("The answer key is not available."), hint=_("Try again when syncing has finished.")
         )
     encoded = await read_blob(session, record.content.blob)
-    return await asyncio.to_thread(_paper_with_answers, encoded, record.content.content_key, quiz.settings)
+    return await asyncio.to_thread(
+        _questions_with_answers, encoded, record.content.content_key, quiz.settings
+    )
 
 
-async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, key: QuizKey) -> WriteResult:
+async def replace_answer_key(
+    session: Session, quiz: QuizRow, question_set: QuestionSet, key: QuizKey
+) -> WriteResult:
     """Store the result of `QuizKey.corrected`. The questions that students see do not change.
 
     The key of a practice quiz also goes to students, who are marked on their own computers.
@@ -310,7 +314,7 @@ async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, 
         await save_record(
             session, PracticeKey(blob), course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
         )
-    record = QuizAnswerKey(blob, paper.content_key)
+    record = QuizAnswerKey(blob, question_set.content_key)
     return await save_record(
         session, record, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
     )
@@ -342,7 +346,7 @@ async def _released_key(session: Session, quiz: QuizRow) -> bytes:
     return record.content.key
 
 
-def _paper_with_answers(encoded: bytes, content_key: bytes, settings: QuizSettings) -> QuizPaper:
+def _questions_with_answers(encoded: bytes, content_key: bytes, settings: QuizSettings) -> QuestionSet:
     with as_update_required():
         key = replace(decode(QuizKey, encoded, limit=MAX_QUIZ_BYTES), settings=settings)
-    return QuizPaper(key.content(), content_key, key)
+    return QuestionSet(key.content(), content_key, key)

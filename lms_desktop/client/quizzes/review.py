@@ -13,7 +13,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS, MAX_QUIZ_BYTES, QuizKey
 from lms_desktop.client.errors import InvalidInputError, as_update_required
 from lms_desktop.client.files.blobs import hash_mismatch_error
-from lms_desktop.client.quizzes.publishing import load_student_paper
+from lms_desktop.client.quizzes.publishing import load_student_questions
 from lms_desktop.client.quizzes.submitting import read_submitted_answers
 from lms_desktop.client.records import load_record, read_blob, upload_blob
 from lms_desktop.client.session import Session
@@ -100,13 +100,13 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
             _("Your results are not available yet."),
             hint=_("They appear when your instructor releases them."),
         )
-    paper = await load_student_paper(session, quiz)
+    question_set = await load_student_questions(session, quiz)
     content = await read_review(session, record.content)
     results = {
         response.item: (response, result if quiz.shows_answers(student) else result.without_answers())
         for response, result in content.results
     }
-    prompts = [prompt for prompt in paper.draw(student, content.number) if prompt.item in results]
+    prompts = [prompt for prompt in question_set.draw(student, content.number) if prompt.item in results]
     submissions = await session.query(list_assignment_submissions, quiz.assignment)
     return ReviewedAttempt(
         content.number,
@@ -116,7 +116,7 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
 
 
 async def _review_practice(session: Session, quiz: QuizRow) -> ReviewedAttempt | None:
-    paper = await load_student_paper(session, quiz)
+    question_set = await load_student_questions(session, quiz)
     student = session.person.number
     submissions = {
         row.submission: row for row in await session.query(list_assignment_submissions, quiz.assignment)
@@ -126,7 +126,7 @@ async def _review_practice(session: Session, quiz: QuizRow) -> ReviewedAttempt |
         for row in await session.query(list_attempts, quiz.assignment, student)
         if row.submission in submissions
     }
-    if (key := paper.answer_key) is None or not submitted:
+    if (key := question_set.answer_key) is None or not submitted:
         return None
     number = max(submitted)
     save = await read_submitted_answers(session, submitted[number])
@@ -139,6 +139,6 @@ async def _review_practice(session: Session, quiz: QuizRow) -> ReviewedAttempt |
             ResponseMark(),
             is_withdrawn=prompt.item in quiz.withdrawn,
         )
-        for prompt in paper.draw(student, number)
+        for prompt in question_set.draw(student, number)
     )
     return ReviewedAttempt(number, tuple(scored), submitted[number])

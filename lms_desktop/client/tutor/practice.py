@@ -24,7 +24,7 @@ from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import Source, list_documents
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.client.quizzes.publishing import find_practice_key, load_quiz, load_student_paper
+from lms_desktop.client.quizzes.publishing import find_practice_key, load_quiz, load_student_questions
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.mastery import question_skills
 from lms_desktop.client.tutor.practice_results import note_result
@@ -196,7 +196,7 @@ class PracticeRound:
         for quiz in quizzes:
             correction = await find_practice_key(self._session, quiz)
             if correction != self._corrections.get(quiz.assignment):
-                key = (await load_student_paper(self._session, quiz)).answer_key
+                key = (await load_student_questions(self._session, quiz)).answer_key
                 assert key is not None
                 has_changed |= self._replace_items(quiz, key.items)
                 self._corrections[quiz.assignment] = correction
@@ -345,12 +345,12 @@ class PracticeRound:
 
     async def _draw(self, quiz: QuizRow) -> list[QuizQuestion]:
         self._corrections[quiz.assignment] = await find_practice_key(self._session, quiz)
-        paper = await load_student_paper(self._session, quiz)
+        question_set = await load_student_questions(self._session, quiz)
         if self.skills:  # A random draw might miss them.
-            paper = paper.with_every_question()
-        assert paper.answer_key is not None
+            question_set = question_set.with_every_question()
+        assert question_set.answer_key is not None
         prompts = await asyncio.to_thread(
-            paper.draw, self._session.person.number, await self._session.now_ms()
+            question_set.draw, self._session.person.number, await self._session.now_ms()
         )
         questions = []
         introduction = None
@@ -358,7 +358,7 @@ class PracticeRound:
             if not prompt.fields:
                 introduction = prompt
             elif prompt.item not in quiz.withdrawn and prompt.kind != FileUpload.kind():
-                item = paper.answer_key.items[prompt.item]
+                item = question_set.answer_key.items[prompt.item]
                 questions.append(QuizQuestion(quiz, item, prompt, introduction, secrets.token_hex(8)))
         return questions
 

@@ -74,7 +74,7 @@ class AttemptResults:
     def note(self, response: Response) -> None:
         """Call this when a response is checked or submitted. One that the key cannot mark is left out."""
         attempt = self._attempt
-        key = attempt.paper.answer_key
+        key = attempt.question_set.answer_key
         prompt = next((prompt for prompt in attempt.questions if prompt.item == response.item), None)
         if key is None or prompt is None or response.item in self._tried:
             return

@@ -9,7 +9,7 @@ from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import QuizAttempt, start_attempt
-from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.demo.content.homework import release
 from lms_desktop.demo.content.people import performance
 from lms_desktop.demo.content.timeline import Classroom, Timeline
@@ -48,7 +48,7 @@ class QuizLesson:
     async def _start(self) -> None:
         classroom = self._classroom
         quiz = await load_quiz(classroom.instructor, classroom.assignments[self._title])
-        key = (await load_staff_paper(classroom.instructor, quiz)).answer_key
+        key = (await load_staff_questions(classroom.instructor, quiz)).answer_key
         assert key is not None
         self._key = key
 

@@ -22,7 +22,7 @@ from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
-from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.client.records import load_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.announcements import Announcement
@@ -110,7 +110,7 @@ def test_quiz_draws_the_same_questions_whatever_the_other_bank_holds(classroom: 
             await post_to_course(staff, course=ours.course, item=7, target=PostTarget(theirs.course))
 
         (copy,) = await staff.query(list_assignments, theirs.course)
-        key = (await load_staff_paper(staff, await load_quiz(staff, copy.assignment))).answer_key
+        key = (await load_staff_questions(staff, await load_quiz(staff, copy.assignment))).answer_key
         assert key is not None
         assert {item.text for item in key.items} == {item.text for item in items}
         assert (copy.content.points, copy.quiz) == (5000, plan.settings)

@@ -17,7 +17,7 @@ from lms_desktop.client.quizzes import autosaves, proctoring
 from lms_desktop.client.quizzes.attempt import ACK_WAIT_S, SAVE_INTERVAL_S, resume_attempt, start_attempt
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.quizzes.collecting import collect_attempts, load_attempt_histories
-from lms_desktop.client.quizzes.publishing import load_staff_paper
+from lms_desktop.client.quizzes.publishing import load_staff_questions
 from lms_desktop.client.quizzes.submitting import (
     read_response_file,
     read_submitted_answers,
@@ -88,7 +88,7 @@ def test_backup_restores_submitted_and_open_attempts(
         first, second = await load_attempt_histories(staff, quiz)
         assert (texts(first), texts(second)) == (["open"], ["submitted"])
         assert first.submitted is not None
-        assert second.prompts(await load_staff_paper(staff, quiz)) == attempt.prompts
+        assert second.prompts(await load_staff_questions(staff, quiz)) == attempt.prompts
         assert await read_response_file(staff, file, second.versions[0].submission) == b"a cell"
 
     try:

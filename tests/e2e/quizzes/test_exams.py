@@ -29,7 +29,7 @@ from lms_desktop.client.quizzes.collecting import (
     collect_attempts,
     load_attempt_histories,
 )
-from lms_desktop.client.quizzes.publishing import load_staff_paper
+from lms_desktop.client.quizzes.publishing import load_staff_questions
 from lms_desktop.client.quizzes.submitting import (
     list_queued_attempts,
     read_response_file,
@@ -103,9 +103,9 @@ def test_attempt_reaches_staff_with_its_files_and_one_valid_receipt(
             await collect_attempts(staff, quiz, [await history_of(classroom, quiz)])
         else:
             await wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
-        history, paper = await history_of(classroom, quiz), await load_staff_paper(staff, quiz)
+        history, question_set = await history_of(classroom, quiz), await load_staff_questions(staff, quiz)
         assert await collect_attempts(staff, quiz, [history]) == []
-        assert (texts(history), history.prompts(paper)) == (["tilt"], attempt.prompts)
+        assert (texts(history), history.prompts(question_set)) == (["tilt"], attempt.prompts)
         assert (await get_assignment(student, quiz.assignment)).content.points == 2200
         submission = history.versions[0].submission
         assert submission is not None

@@ -136,7 +136,7 @@ def test_scheduled_exam_is_published_by_a_node_that_cannot_read_it(classroom: Cl
         assert (await load_scheme(staff, bank.course)).rule_for(number).category == 1
         quiz = await publishing.load_quiz(mia, number)
         with pytest.raises(CannotDecryptError):
-            await publishing.load_student_paper(mia, quiz)
+            await publishing.load_student_questions(mia, quiz)
         await start_sitting(staff, quiz, [mia.person.number])
         assert await take(staff, mia, number, "H2O") == (WATER.text, 100)
 
@@ -199,10 +199,10 @@ def test_unpublishing_keeps_a_corrected_key(classroom: Classroom) -> None:
         staff = classroom.instructor
         bank, draft = await write_quiz(classroom)
         quiz = await publishing.load_quiz(staff, await publish_quiz_draft(bank, SLOT, draft))
-        paper = await publishing.load_staff_paper(staff, quiz)
-        assert paper.answer_key is not None
-        key = paper.answer_key.corrected(0, replace(WATER, body=ShortAnswer(answers(HOH=100))))
-        await publishing.replace_answer_key(staff, quiz, paper, key)
+        question_set = await publishing.load_staff_questions(staff, quiz)
+        assert question_set.answer_key is not None
+        key = question_set.answer_key.corrected(0, replace(WATER, body=ShortAnswer(answers(HOH=100))))
+        await publishing.replace_answer_key(staff, quiz, question_set, key)
         number = await publish_quiz_draft(bank, SLOT, await unpublish(bank))
         assert await take(staff, classroom.students[0], number, "HOH") == (WATER.text, 100)
 

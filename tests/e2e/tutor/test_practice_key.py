@@ -18,8 +18,8 @@ from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.publishing import (
     load_quiz,
-    load_staff_paper,
-    load_student_paper,
+    load_staff_questions,
+    load_student_questions,
     replace_answer_key,
 )
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
@@ -48,10 +48,10 @@ SLOT = 77
 
 async def correct(staff: Session, assignment: int) -> None:
     quiz = await load_quiz(staff, assignment)
-    paper = await load_staff_paper(staff, quiz)
-    assert paper.answer_key is not None
-    item = replace(paper.answer_key.items[0], hints=CORRECTED.hints)
-    await replace_answer_key(staff, quiz, paper, paper.answer_key.corrected(0, item))
+    question_set = await load_staff_questions(staff, quiz)
+    assert question_set.answer_key is not None
+    item = replace(question_set.answer_key.items[0], hints=CORRECTED.hints)
+    await replace_answer_key(staff, quiz, question_set, question_set.answer_key.corrected(0, item))
 
 
 async def publish_corrected(room: Classroom) -> None:
@@ -175,7 +175,7 @@ def test_practice_quiz_that_becomes_graded_leaves_no_key_or_hints(classroom: Cla
         assert await mia.query(list_records, PracticeKey.TYPE, mia.person.number, classroom.course) == []
         graded = await publish_quiz_draft(bank, SLOT, replace(draft, plan=QuizPlan(plan.entries)))
         assert await stored_keys(omar, classroom.course) == []
-        assert (await load_student_paper(mia, await load_quiz(mia, graded))).answer_key is None
+        assert (await load_student_questions(mia, await load_quiz(mia, graded))).answer_key is None
         await unfinished.load()
         assert not unfinished.queue
 

@@ -477,9 +477,9 @@ class Story:
             self.mia, course=self.course, assignment=assignment, text="Hint 1 is unclear.", quiz_item=0
         )
         quiz = await publishing.load_quiz(staff, assignment)
-        paper = await publishing.load_staff_paper(staff, quiz)
+        question_set = await publishing.load_staff_questions(staff, quiz)
         corrected = key.corrected(0, replace(GUIDED, hints=GUIDED.hints[1:]))
-        await publishing.replace_answer_key(staff, quiz, paper, corrected)
+        await publishing.replace_answer_key(staff, quiz, question_set, corrected)
 
     async def _practise(self) -> None:
         await publish_practice(self.staff, self.course, skill_question("Half of 4?", "Fractions"))

@@ -14,7 +14,11 @@ from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.messages.threads import list_course_threads
-from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper, replace_answer_key
+from lms_desktop.client.quizzes.publishing import (
+    load_staff_questions,
+    load_student_questions,
+    replace_answer_key,
+)
 from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice_results import load_own_history
@@ -256,8 +260,8 @@ def test_staff_correct_a_reported_question_while_the_student_is_on_it(omar: Acto
     mia.press("practice.next")
     mia.wait_for_text("Right the first time: 1 of 1")
     assert first_tries(mia, quiz) == [True]
-    paper = mia.run(load_student_paper(mia.window.session, quiz))
-    assert paper.answer_key.items == (GUIDED,)
+    question_set = mia.run(load_student_questions(mia.window.session, quiz))
+    assert question_set.answer_key.items == (GUIDED,)
 
 
 def test_staff_withdraw_the_reported_question(omar: Actor, mia: Actor) -> None:
@@ -286,7 +290,7 @@ def test_correcting_a_graded_quiz_discloses_nothing(omar: Actor, mia: Actor) -> 
     course = omar.run(list_courses(staff))[0].course
     key = build_quiz(QuizPlan((FixedQuestion(1),)), {1: GUIDED}, b"secret")
     quiz = omar.run(open_exam(staff, course, key=key))
-    omar.run(replace_answer_key(staff, quiz, omar.run(load_staff_paper(staff, quiz)), key))
+    omar.run(replace_answer_key(staff, quiz, omar.run(load_staff_questions(staff, quiz)), key))
     assert mia.run(load_records(student, PracticeKey, course=course)) == []
     mia.window.shell.navigate(Route("assignment", quiz.assignment))
     mia.find("quiz.start")
@@ -294,7 +298,7 @@ def test_correcting_a_graded_quiz_discloses_nothing(omar: Actor, mia: Actor) -> 
     mia.press("quiz.start")
     mia.type("item.0.answer", "10")
     assert "Ada Author" in shown(mia)
-    assert mia.page.view.attempt.paper.answer_key is None
+    assert mia.page.view.attempt.question_set.answer_key is None
 
 
 def new_numeric_question(omar: Actor) -> ItemDialog:

@@ -18,7 +18,7 @@ from lms_desktop.client.courses.dates import shift_by_days
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_paper
+from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions
 from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.import_export.questions.reader import read_questions
@@ -167,7 +167,7 @@ def test_a_quiz_is_built_previewed_and_published(omar: Actor, bank: ItemBank) ->
         if row.content.title == "Friday"
     )
     key = omar.run(
-        load_staff_paper(bank.session, omar.run(load_quiz(bank.session, row.assignment)))
+        load_staff_questions(bank.session, omar.run(load_quiz(bank.session, row.assignment)))
     ).answer_key
     assert (key.settings, key.points) == (QuizSettings(practice=True, minutes=20), 300)
     omar.find("monitor.students")

@@ -18,7 +18,7 @@ from lms_desktop.client.import_export.importer import CourseImport, ImportOption
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.publishing import load_student_paper
+from lms_desktop.client.quizzes.publishing import load_student_questions
 from lms_desktop.client.session import Session
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.quizzes.bank.import_export import QuestionImportDialog
@@ -166,8 +166,8 @@ def test_a_school_that_is_not_updated_keeps_to_the_old_settings(
     old_school: None, omar: Actor, course: int, school, run
 ) -> None:
     mia = run(open_session(school, "mia"))
-    paper = run(load_student_paper(mia, publish(omar, course)))
-    assert required_version(paper.content) == 1
+    question_set = run(load_student_questions(mia, publish(omar, course)))
+    assert required_version(question_set.content) == 1
     with pytest.raises(FeatureUnavailableError):
         publish(omar, course, QuizItem("How many?", number("5", "1%")))
     open_bank(omar, course)

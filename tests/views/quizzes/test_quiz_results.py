@@ -487,7 +487,7 @@ def test_demo_has_a_practice_quiz_and_its_titles_fit_my_submissions(
     course = next(row.course for row in run(list_courses(staff)) if "Algorithms" in row.content.title)
     run(seed_quizzes(staff, students, course, NO_DUE_DATE))
     (row,) = [row for row in run(mia.query(list_assignments, course)) if "Practice:" in row.content.title]
-    assert run(start_attempt(mia, row.assignment)).paper.answer_key is not None
+    assert run(start_attempt(mia, row.assignment)).question_set.answer_key is not None
     yusuf = open_app("A").sign_in("yusuf")
     yusuf.window.resize(1366, 768)
     yusuf.press("nav.my_submissions")

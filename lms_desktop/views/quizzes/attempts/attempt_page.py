@@ -285,7 +285,7 @@ class AttemptView(QStackedWidget):
         self._previous.setEnabled(position > 0)
         self._next.setEnabled(position < len(self.attempt.prompts) - 1)
         restyle(self._submit, kind="" if self._next.isEnabled() else "primary")
-        self._check.setVisible(self.attempt.paper.answer_key is not None and bool(prompt.fields))
+        self._check.setVisible(self.attempt.question_set.answer_key is not None and bool(prompt.fields))
         self.update_status()
         self._focus_question()
 
@@ -342,11 +342,11 @@ class AttemptView(QStackedWidget):
         message = _("Your answers have been received.")
         if attempt.row.submission is None:
             message = _("Your answers will be sent when enough computers are online. Leave this one on.")
-        if attempt.paper.answer_key is not None:
+        if attempt.question_set.answer_key is not None:
             for response in attempt.responses.values():
                 self._results.note(response)
             self.send_results()
-            reviews = attempt.paper.answer_key.review(attempt.questions, attempt.responses.values())
+            reviews = attempt.question_set.answer_key.review(attempt.questions, attempt.responses.values())
             scored = [
                 (review.points, prompt.points)
                 for review, prompt in zip(reviews, attempt.questions, strict=True)
@@ -404,7 +404,7 @@ class AttemptView(QStackedWidget):
 
     def _check_answer(self) -> None:
         view = self._items[self.attempt.page]
-        key = self.attempt.paper.answer_key
+        key = self.attempt.question_set.answer_key
         if key is not None:
             view.show_review(key.review([view.prompt], [view.response()])[0])
             self._results.note(view.response())

@@ -239,7 +239,7 @@ class ItemAnalysisTab(QWidget):
             await confirm_rescoring(editor, page, results, corrected)
             quiz = results.quiz
             async with offering_corrections(page.context, quiz.course, quiz.assignment, [ItemPart.QUESTIONS]):
-                await send(page, replace_answer_key(page.session, quiz, results.paper, corrected.key))
+                await send(page, replace_answer_key(page.session, quiz, results.question_set, corrected.key))
                 await self._scorer.accept_new_scores(results)
                 page.refresh()
                 if source is not None and also_bank.isChecked():

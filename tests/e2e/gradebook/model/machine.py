@@ -634,7 +634,7 @@ class SchoolYear(RuleBasedStateMachine):
         for slot, question in zip(corrected.slots, _questions(key), strict=True):
             corrected = corrected.corrected(slot.pool[0], question)
         preview = await preview_rescoring(self.staff, results, results.with_key(corrected))
-        await publishing.replace_answer_key(self.staff, results.quiz, results.paper, corrected)
+        await publishing.replace_answer_key(self.staff, results.quiz, results.question_set, corrected)
         item.key = key
         await self._rescore_as_previewed(course, preview)
 
