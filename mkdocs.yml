@@ -25,6 +25,7 @@ nav:
       - guides/moving-courses.md
       - guides/writing-quizzes.md
       - guides/running-quizzes.md
+      - guides/paper-tests.md
       - guides/administrator.md
       - guides/home-access.md
       - guides/install-debian.md

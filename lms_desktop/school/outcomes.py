@@ -419,3 +419,4 @@ class Changes(IntFlag):
     QUIZZES = 32768
     DISCUSSIONS = 65536
     ATTENDANCE = 131072
+    PAPER = 262144

@@ -1,0 +1,1 @@
+"""Tests on paper: what was printed where, what was read from a scan, and sorting the pile. Pure."""

@@ -1,0 +1,122 @@
+"""Where everything was printed. It is stored, because fonts and Qt may change before the pages are scanned.
+
+Lengths are tenths of a PDF point from the top left of the page, as for annotations. Copies, pages and
+questions are numbered from 1, as they are printed.
+"""
+
+import re
+from typing import Annotated, Final, Self
+
+from msgspec import Meta
+
+from lms_desktop.assessment.annotations import Point
+from lms_desktop.wire import Count, Record
+
+MAX_COPIES: Final = 999
+MAX_PAGES: Final = 99
+"""Per copy."""
+RUN_ID_LENGTH: Final = 10
+
+RunId = Annotated[str, Meta(pattern=f"^[0-9A-Z]{{{RUN_ID_LENGTH}}}$")]
+"""Random, so that it says nothing about the school, the test or the student."""
+
+_CODE: Final = re.compile(rf"([0-9A-Z]{{{RUN_ID_LENGTH}}})([0-9]{{3}})([0-9]{{2}})([0-3])")
+
+
+class Box(Record):
+    """A rectangle on a page."""
+
+    left: Count
+    top: Count
+    width: Count
+    height: Count
+
+
+class PageCode(Record):
+    """Identifies one printed page."""
+
+    run: RunId
+    copy: Annotated[int, Meta(ge=1, le=MAX_COPIES)]
+    page: Annotated[int, Meta(ge=1, le=MAX_PAGES)]
+
+    def text(self, corner: int) -> str:
+        """Return what the QR code at an index of `PrintedPage.corners` holds. It fits version 1, level M."""
+        return f"{self.run}{self.copy:03}{self.page:02}{corner}"
+
+    @classmethod
+    def parse(cls, text: str) -> tuple[Self, int] | None:
+        """Return the page and the corner that a QR code names, or None if it is not one of ours."""
+        match = _CODE.fullmatch(text)
+        if match is None or not int(match[2]) or not int(match[3]):
+            return None
+        return cls(match[1], int(match[2]), int(match[3])), int(match[4])
+
+
+class BubbleGroup(Record):
+    """The bubbles of one `AnswerField`.
+
+    Attributes:
+        question: Its printed number.
+        item: `ItemPrompt.item`.
+        field: An index into `ItemPrompt.fields`.
+        is_single: At most one bubble may be marked.
+        options: The option ID of each bubble, in printed order.
+        centres: The centre of each bubble, in the same order.
+        crop: What a person needs to see to decide which are marked.
+    """
+
+    question: Count
+    item: Count
+    field: Count
+    is_single: bool
+    options: tuple[Count, ...]
+    centres: tuple[Point, ...]
+    radius: Count
+    crop: Box
+
+
+class WrittenArea(Record):
+    """The room for a handwritten answer, with a margin. A long one can continue on the next page."""
+
+    question: Count
+    item: Count
+    crop: Box
+
+
+class PrintedPage(Record):
+    """One page that students return.
+
+    Attributes:
+        corners: The QR codes without their quiet zones: top left, top right, bottom left and bottom right.
+    """
+
+    width: Count
+    height: Count
+    corners: tuple[Box, Box, Box, Box]
+    bubbles: tuple[BubbleGroup, ...] = ()
+    written: tuple[WrittenArea, ...] = ()
+
+
+class PrintedCopy(Record):
+    """One student's copy, or a spare. Page ``n`` is ``pages[n - 1]``.
+
+    Attributes:
+        seed: For `QuizContent.draw`. It is empty if the teacher's own PDF was printed.
+    """
+
+    pages: Annotated[tuple[PrintedPage, ...], Meta(max_length=MAX_PAGES)]
+    seed: bytes = b""
+
+
+class PrintLayout(Record):
+    """Everything that one print run put on paper, without names. Copy ``n`` is ``copies[n - 1]``."""
+
+    run: RunId
+    copies: Annotated[tuple[PrintedCopy, ...], Meta(max_length=MAX_COPIES)]
+
+    def page(self, code: PageCode) -> PrintedPage | None:
+        """Return the page that a code names, or None if this run did not print it."""
+        if code.run != self.run or code.copy > len(self.copies):
+            return None
+        pages = self.copies[code.copy - 1].pages
+        return pages[code.page - 1] if code.page <= len(pages) else None

@@ -1,0 +1,50 @@
+"""What was read from a scanned page."""
+
+from enum import IntEnum
+
+from lms_desktop.assessment.paper.layout import PageCode
+from lms_desktop.wire import Count, Record
+
+
+class BubbleReading(Record):
+    """The marks in one `BubbleGroup`.
+
+    Attributes:
+        marked: 0-based positions in printed order, ascending.
+        needs_review: A person must decide. `marked` is then only a suggestion, and never counts.
+    """
+
+    marked: tuple[Count, ...]
+    needs_review: bool
+
+
+class PageProblem(IntEnum):
+    """Why a page was not identified."""
+
+    NONE = 0
+    NO_CODE = 1
+    """It has no readable corner code, like every page of a test that the app did not print."""
+    BLANK = 2
+    SEVERAL_PAGES = 3
+    """It shows the codes of more than one page."""
+    OTHER_TEST = 4
+    """Its codes belong to none of this test's print runs."""
+    UNREADABLE = 5
+    """The file has this page, but it could not be decoded. There is no image."""
+
+
+class PageReading(Record):
+    """The result of reading one page.
+
+    Attributes:
+        code: Set exactly if `problem` is `PageProblem.NONE`.
+        is_straightened: The image shows the whole printed page, so positions in the layout apply to it.
+        is_bilevel: It was scanned in black and white, which loses light pencil.
+        bubbles: One for each of `PrintedPage.bubbles`, or none without a code.
+    """
+
+    code: PageCode | None
+    problem: PageProblem = PageProblem.NONE
+    is_straightened: bool = False
+    is_bilevel: bool = False
+    bubbles: tuple[BubbleReading, ...] = ()

@@ -1,0 +1,1 @@
+"""Prints tests and reads their scans, in limited subprocesses."""

@@ -1,0 +1,1 @@
+"""Tests on paper: print runs, scanned pages and students' scripts."""
