@@ -92,6 +92,9 @@ class Outcome(IntEnum):
     ASSIGNMENT_NOT_OPEN = 520
     DATES_OUT_OF_ORDER = 521
     NOTHING_TO_SUBMIT = 250
+    HAS_SUBMISSIONS = 600
+    HAS_SCRIPTS = 601
+    IS_ON_PAPER = 602
     NOT_FOR_TOPICS = 255
     SUBMISSION_REPLACED = 101
     PAST_DUE = 102
@@ -318,6 +321,13 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.GUEST_MACHINE: N_("A guest computer cannot be a storage computer or a GPU host."),
     Outcome.NOT_FOR_TOPICS: N_("This is a discussion. Write a post instead of submitting files."),
     Outcome.NOTHING_TO_SUBMIT: N_("There is nothing to submit for this assignment."),
+    Outcome.HAS_SUBMISSIONS: N_(
+        "Students have submitted work, so this cannot be changed to On paper. Duplicate it instead."
+    ),
+    Outcome.IS_ON_PAPER: N_("This is now On paper. To accept the work, change what students submit first."),
+    Outcome.HAS_SCRIPTS: N_(
+        "This has scanned pages or absences, so it must stay On paper. Remove them first, or duplicate it."
+    ),
     Outcome.ASSIGNMENT_NOT_OPEN: N_("This assignment is not open yet. Try again after its opening date."),
     Outcome.DATES_OUT_OF_ORDER: N_(
         "The opening date, the due date and the closing date must be in that order. Correct the dates."

@@ -103,8 +103,9 @@ async def publish_quiz(
 ) -> int:
     """Publish a quiz and return its assignment ID. Its points are `key`'s, scaled, or 0 for practice.
 
-    Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`; any other
-    quiz can be read at once. Without a quorum, the quiz is published when the cluster can commit again.
+    Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`, and a quiz
+    that `Assignment.is_on_paper` for ever; any other quiz can be read at once. Without a quorum, the quiz is
+    published when the cluster can commit again.
 
     Args:
         draft: The draft that it replaces, if it has been scheduled or unpublished.
@@ -159,6 +160,8 @@ async def schedule_quiz(
 async def _encrypt_quiz(
     session: Session, content: Assignment, key: QuizKey, draft: Draft[Content] | None
 ) -> _EncryptedQuiz:
+    if content.is_on_paper and (key.settings.practice or key.settings.exam_mode):
+        raise InvalidInputError(_("A quiz on paper cannot be a practice quiz or use exam mode."))
     await session.require_supported((content, key))
     prompts = at_version(key.content(), session.rules_version)  # loses only how input is read
     settings = key.settings
@@ -170,7 +173,7 @@ async def _encrypt_quiz(
         settings,
         await asyncio.to_thread(plaintext_manifest_hash, (), questions),
         len(questions),
-        None if settings.exam_mode else content_key,
+        None if settings.exam_mode or content.is_on_paper else content_key,
         key_slot=0 if draft is None else 1 + secrets.randbelow(limits.MAX_NUMBER),
     )
     content = replace(

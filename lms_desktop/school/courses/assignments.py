@@ -33,6 +33,7 @@ from lms_desktop.school.rules import (
     insert,
     register_tables,
     require,
+    require_no_row,
     require_row,
     rule,
 )
@@ -80,24 +81,26 @@ class GradingType(IntEnum):
     """There are no points possible, and it does not count towards the course total."""
 
 
-@values_since(NONE=2, DISCUSSION=2)
+@values_since(NONE=2, DISCUSSION=2, PAPER=2)
 class SubmissionType(IntEnum):
     """What the app asks students for. A typed answer is submitted as a text file."""
 
     FILES = 0
     TEXT = 1
     NONE = 2
-    """Reading, or work on paper. Staff may still grade it."""
+    """Reading, or an activity in class. Staff may still grade it."""
     DISCUSSION = 3
     """The assignment is a topic of a class discussion, and students post in it. See `school.discussions`."""
+    PAPER = 4
+    """An assignment or graded quiz that students write on paper, and staff scan. See `school.paper`."""
 
     @property
     def expects_work(self) -> bool:
         """Whether students submit anything. If not, the assignment is never missing or late."""
-        return self is not SubmissionType.NONE
+        return self not in (SubmissionType.NONE, SubmissionType.PAPER)
 
 
-EXPECTS_WORK_SQL = f"(r.submission_type <> {SubmissionType.NONE:d})"
+EXPECTS_WORK_SQL = f"(r.submission_type NOT IN ({SubmissionType.NONE:d}, {SubmissionType.PAPER:d}))"
 """`SubmissionType.expects_work` for the revision aliased ``r``."""
 
 
@@ -156,6 +159,11 @@ class Assignment(Record):
     def is_topic(self) -> bool:
         """Whether it is a topic of a class discussion."""
         return self.submission_type is SubmissionType.DISCUSSION
+
+    @property
+    def is_on_paper(self) -> bool:
+        """Whether students write it on paper. For a published quiz, that never changes."""
+        return self.submission_type is SubmissionType.PAPER
 
 
 class AssignmentPublish(Command):
@@ -257,6 +265,7 @@ class AssignmentInfo(NamedTuple):
     opens: int | None
     closes: int | None
     expects_work: bool
+    is_on_paper: bool
 
     def availability(self, extension: int | None, arrived: int | None = None) -> deadlines.Availability:
         """Return when a student may submit, given the end of their extension (Unix ms).
@@ -297,7 +306,7 @@ def require_assignment(db: Database, number: int) -> AssignmentInfo:
     """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
     sql = f"""
         SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes,
-            a.closed_at, r.opens, r.closes, {EXPECTS_WORK_SQL}
+            a.closed_at, r.opens, r.closes, {EXPECTS_WORK_SQL}, r.submission_type = {SubmissionType.PAPER:d}
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
         """
     return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
@@ -350,6 +359,27 @@ def _require_ordered_dates(content: Assignment) -> None:
     require(is_ordered, Outcome.DATES_OUT_OF_ORDER)
 
 
+def _require_printable(quiz: QuizDefinition) -> None:
+    """Require that a quiz on paper discloses no key, and has no sitting to release one to."""
+    require(quiz.key is None and not quiz.settings.practice and not quiz.settings.exam_mode, Outcome.INVALID)
+
+
+def _require_type_can_change(db: Database, assignment: AssignmentInfo) -> None:
+    """Reject a change to or from `SubmissionType.PAPER` that would hide students' work.
+
+    A quiz must be published again instead, because its type decides who gets the key of its questions.
+    """
+    params = {"id": assignment.number, "course": assignment.course}
+    sql = "SELECT 1 FROM school_assignments WHERE assignment = :id AND quiz IS NOT NULL"
+    require_no_row(db, Outcome.INVALID, sql, params)
+    if assignment.is_on_paper:
+        sql = "SELECT 1 FROM school_records WHERE course = :course AND type = 'script' AND assignment = :id"
+        require_no_row(db, Outcome.HAS_SCRIPTS, sql, params)
+    else:
+        sql = "SELECT 1 FROM school_submissions WHERE assignment = :id AND (NOT rejection OR accepted_at)"
+        require_no_row(db, Outcome.HAS_SUBMISSIONS, sql, params)
+
+
 def _erase_publication(db: Database, positions: Sequence[int]) -> None:
     revision_eraser(Assignment)(db, positions)
     column_eraser("school_assignments", quiz_manifest=ERASED_HASH, quiz_key=ERASED_HASH)(db, positions)
@@ -369,6 +399,8 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
     quiz = command.quiz
     require(quiz is None or command.draft is None or active_rules_version(db) >= 2, Outcome.INVALID)
     require(quiz is None or not command.content.is_topic, Outcome.INVALID)
+    if quiz is not None and command.content.is_on_paper:
+        _require_printable(quiz)
     assignment, scheduled_by, stable_id = publish_to_course(
         db, command, command.course, ctx, command.plan_id or ctx.record_id, quiz=quiz
     )
@@ -410,6 +442,8 @@ def _apply_assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandCo
     assignment = require_assignment_staff(db, command.assignment, ctx)
     _require_ordered_dates(command.content)
     require(command.content.is_topic == is_topic(db, assignment.number), Outcome.INVALID)
+    if command.content.is_on_paper != assignment.is_on_paper:
+        _require_type_can_change(db, assignment)
     conflicting = add_revision(db, "assignment", assignment.number, command.replaces, command.content, ctx)
     return RuleResult(
         (assignment.number, ctx.record_id, conflicting, command.content.due),

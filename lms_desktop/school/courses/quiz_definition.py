@@ -15,7 +15,8 @@ class QuizDefinition(Record):
 
     Attributes:
         manifest: Of the encrypted questions, ``size`` bytes that computers download like course files.
-        key: Their key, or None for an exam, whose key is released to each sitting.
+        key: Their key, or None for an exam, whose key is released to each sitting, and for a quiz on paper,
+            whose key only staff ever have.
         key_slot: The slot of the `QuizAnswerKey` and `ExamKey` of these questions. Each definition that
             replaces another has a random one, so concurrent edits cannot pair questions with another key.
     """

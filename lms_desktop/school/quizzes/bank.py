@@ -83,3 +83,4 @@ class QuizDraft(RecordContent):
     students: Numbers = ()
     opens: Annotated[Timestamp | None, Since(2)] = None
     closes: Annotated[Timestamp | None, Since(2)] = None
+    is_on_paper: Annotated[bool, Since(2)] = False

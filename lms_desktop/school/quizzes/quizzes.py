@@ -16,6 +16,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
     AssignmentInfo,
+    SubmissionType,
     require_active_assignment,
     require_assignment_staff,
 )
@@ -361,6 +362,7 @@ def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContex
     require(is_enrolled(db, quiz.course, student), Outcome.NOT_ENROLLED)
     require(not quiz.archived, Outcome.ASSIGNMENT_ARCHIVED)
     settings = _require_quiz(db, quiz.number)
+    require(not quiz.is_on_paper, Outcome.NOTHING_TO_SUBMIT)
     extension = verify_extension_permit(db, quiz.number, student, command.permit)
     earlier = list_attempts(db, quiz.number, student)
     if not is_reopened(earlier):
@@ -485,7 +487,8 @@ def current_quiz_manifests(db: Database, now_ms: int, courses: Collection[int] |
                 AND d.student = 0 AND d.slot = a.quiz_key_slot AND i.manifest <> zeroblob(32)
             ORDER BY d.position DESC LIMIT 1)
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
-        WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ? AND (
+        WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ?
+            AND r.submission_type <> {SubmissionType.PAPER:d} AND (
             ? OR a.course IN (SELECT value FROM json_each(?)) OR EXISTS (
                 SELECT 1 FROM school_attempts t
                 WHERE t.assignment = a.assignment AND t.submission IS NULL AND t.started > ?))
@@ -615,6 +618,7 @@ class QuizRow(Row):
     retaking: tuple[int, ...] = ()
     scale: PointScale = UNSCALED
     key_slot: Annotated[int, Since(2)] = 0
+    is_on_paper: Annotated[bool, Since(2)] = False
 
     def allowed_attempts(self, student: int) -> int:
         """Return how many attempts a student may make in all."""
@@ -638,7 +642,8 @@ UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND n
 def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
     """Return a quiz, or no rows if the assignment is unknown or of another kind."""
     sql = """
-        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key, r.scale, a.quiz_key_slot
+        SELECT a.course, r.title, r.max_bytes, a.quiz, a.quiz_manifest, a.quiz_key, r.scale, a.quiz_key_slot,
+            r.submission_type
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.assignment = ? AND a.quiz IS NOT NULL"""
 
@@ -665,8 +670,9 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
             tuple(student for (student,) in db.execute(_RETAKING, {"quiz": assignment})),
             decode(PointScale, scale),
             key_slot=key_slot,
+            is_on_paper=kind == SubmissionType.PAPER,
         )
-        for course, title, max_bytes, settings, manifest, key, scale, key_slot in db.execute(
+        for course, title, max_bytes, settings, manifest, key, scale, key_slot, kind in db.execute(
             sql, (assignment,)
         )
     ]

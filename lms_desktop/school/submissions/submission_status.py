@@ -151,6 +151,11 @@ class SubmissionStatusRow(Row):
         return self.submission_type is SubmissionType.DISCUSSION
 
     @property
+    def is_on_paper(self) -> bool:
+        """Whether it is written on paper. The student then has a script, never a `submission`."""
+        return self.submission_type is SubmissionType.PAPER
+
+    @property
     def is_ungraded_topic(self) -> bool:
         """Whether it is a discussion whose posts do not wait for a grade."""
         return self.is_topic and self.grading is GradingType.UNGRADED

@@ -269,6 +269,7 @@ def _check_submission(
     elif command.attempt is not None:  # An attempt that has started can be finished after the quiz closes.
         assignment = require_active_assignment(db, command.assignment)
         require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
+        require(not assignment.is_on_paper, Outcome.NOTHING_TO_SUBMIT)
     else:
         assignment, dates = _require_open_assignment(db, command.assignment, command.permit, ctx, arrived)
         held = _check_closing_date(db, command, ctx, dates, arrived or ctx.timestamp)
@@ -451,6 +452,7 @@ def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: Comma
     number, student, version = _require_submission(db, command.submission)
     require(number == command.assignment, Outcome.UNKNOWN_SUBMISSION)
     assignment = require_assignment_staff(db, number, ctx, student)
+    require(not assignment.is_on_paper, Outcome.IS_ON_PAPER)
     require(not is_topic(db, number), Outcome.NOT_FOR_TOPICS)  # It may have been unpublished in between.
     require(command.submission in _held_versions(db, number, student), Outcome.SUBMISSION_REPLACED)
     sql = "SELECT position, attempt, size, rejection FROM school_submissions WHERE submission = ?"

@@ -22,6 +22,7 @@ _SUBMISSION_TYPES: Final = {
     SubmissionType.TEXT: N_("A typed answer"),
     SubmissionType.NONE: N_("Nothing to submit"),
     SubmissionType.DISCUSSION: N_("Posts"),
+    SubmissionType.PAPER: N_("On paper"),
 }
 _TOPIC_MODES: Final = {
     TopicMode.OPEN: N_("Open to the class"),

@@ -34,7 +34,7 @@ from lms_desktop.client.records import LoadedRecord, delete_records, save_record
 from lms_desktop.client.session import Session, WriteResult, encode_command
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, SubmissionType
 from lms_desktop.school.courses.drafts import list_drafts
 from lms_desktop.school.courses.plan import list_plan_entries
 from lms_desktop.school.deadlines import NO_DUE_DATE
@@ -130,6 +130,7 @@ def outline(draft: QuizDraft, zone: str) -> Assignment:
         selected_only=draft.selected_only,
         opens=draft.opens,
         closes=draft.closes,
+        submission_type=SubmissionType.PAPER if draft.is_on_paper else SubmissionType.FILES,
     )
 
 
@@ -144,6 +145,7 @@ def as_quiz_draft(content: Assignment, plan: QuizPlan) -> QuizDraft:
         selected_only=content.selected_only,
         opens=content.opens,
         closes=content.closes,
+        is_on_paper=content.is_on_paper,
     )
 
 
