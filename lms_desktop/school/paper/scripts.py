@@ -41,6 +41,7 @@ class Script(RecordContent):
     Attributes:
         seed: `PrintedCopy.seed` of the copy that they wrote on.
         missing: The numbers of printed pages that staff accepted as lost.
+        questions: `PrintRun.questions` of that copy.
     """
 
     TYPE = "script"
@@ -59,3 +60,4 @@ class Script(RecordContent):
     is_absent: bool = False
     seed: bytes = b""
     missing: tuple[Count, ...] = ()
+    questions: bytes = b""

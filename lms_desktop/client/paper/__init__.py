@@ -1,0 +1,1 @@
+"""Tests on paper: print runs, importing and sorting scans, and scripts."""

@@ -1,0 +1,54 @@
+"""Saves and loads an assignment's print runs."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from lms_desktop.assessment.paper.layout import PrintLayout
+from lms_desktop.client.errors import as_update_required
+from lms_desktop.client.records import LoadedRecord, load_records, read_blob, save_record, upload_blob
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.school.paper.print_runs import PrintRun
+from lms_desktop.wire import decode, encode
+
+_RUN_ID_BASE: Final = 36
+
+
+async def save_print_run(
+    session: Session,
+    layout: PrintLayout,
+    *,
+    course: int,
+    assignment: int,
+    students: Sequence[int],
+    options: bytes = b"",
+    questions: bytes = b"",
+) -> WriteResult:
+    """Save a print run. Do so before printing: pages of a run that was not saved cannot be sorted.
+
+    Args:
+        students: The student of each of the layout's copies, or `SPARE`.
+        options: See `PrintRun`, as for `questions`.
+
+    Raises:
+        FeatureUnavailableError: The school's rules version has no tests on paper.
+        CommandRejectedError: The user is not on the staff, or the assignment has too many runs.
+    """
+    assert len(students) == len(layout.copies)
+    await session.require_supported(PrintRun)
+    await session.require_supported(layout)
+    blob = await upload_blob(session, encode(layout))
+    run = PrintRun(layout.run, tuple(students), blob, options, questions)
+    slot = int(layout.run, _RUN_ID_BASE)
+    return await save_record(session, run, course=course, assignment=assignment, slot=slot)
+
+
+async def load_print_runs(session: Session, *, course: int, assignment: int) -> list[LoadedRecord[PrintRun]]:
+    """Return an assignment's print runs, oldest first. Raises like `load_records`."""
+    return await load_records(session, PrintRun, course=course, assignment=assignment)
+
+
+async def load_layout(session: Session, run: PrintRun) -> PrintLayout:
+    """Return where a run printed everything. Raises like `read_blob`."""
+    data = await read_blob(session, run.blob)
+    with as_update_required():
+        return decode(PrintLayout, data, limit=len(data))

@@ -1,0 +1,45 @@
+"""Print runs: what each press of Print put on paper, and for whom."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.paper.layout import MAX_COPIES, RunId
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
+from lms_desktop.wire import Count
+
+MAX_PRINT_RUNS: Final = 100
+"""Per assignment."""
+SPARE: Final = 0
+"""The student of a copy that has no name on it."""
+
+
+class PrintRun(RecordContent):
+    """One print run of an assignment. It holds no names and no answers.
+
+    Attributes:
+        students: Copy ``n`` was printed for ``students[n - 1]``, or is a `SPARE`.
+        blob: The encoded `PrintLayout`.
+        options: The encoded settings that it was printed with.
+        questions: Identifies the quiz questions that were printed. Empty for the teacher's own PDF.
+    """
+
+    TYPE = "print-run"
+    OUTLIVES_AUTHOR = True
+    POLICY = RecordPolicy(
+        label=N_("Print run"),
+        changes=Changes.PAPER,
+        writers=Writers.GRADERS,
+        readers=Readers.ASSISTANTS,
+        versions=1,
+        max_slots=MAX_PRINT_RUNS,
+        since=2,
+    )
+
+    run: RunId
+    students: Annotated[tuple[Count, ...], Meta(max_length=MAX_COPIES)]
+    blob: RecordBlob
+    options: bytes = b""
+    questions: bytes = b""
