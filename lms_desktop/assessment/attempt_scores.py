@@ -9,6 +9,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import ItemReview, QuizItem
+from lms_desktop.assessment.paper.responses import AnswerOrigin
 from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.scaling import PointScale
@@ -45,6 +46,7 @@ class ScoredResponse:
     Attributes:
         is_manual: The answer key cannot score its response.
         review_reason: Why not, if it is a typed answer. Empty for essays and uploads.
+        origin: Set if it was answered on paper. An empty field of `response` is then not always a blank.
     """
 
     prompt: ItemPrompt
@@ -52,6 +54,7 @@ class ScoredResponse:
     result: ResponseResult
     is_manual: bool = False
     review_reason: str = ""
+    origin: AnswerOrigin | None = None
 
     @property
     def points(self) -> int | None:
@@ -67,11 +70,21 @@ class ScoredResponse:
 
 
 def score_response(
-    item: QuizItem, prompt: ItemPrompt, response: Response, mark: ResponseMark, *, is_withdrawn: bool = False
+    item: QuizItem,
+    prompt: ItemPrompt,
+    response: Response,
+    mark: ResponseMark,
+    *,
+    is_withdrawn: bool = False,
+    is_known: bool = True,
 ) -> ScoredResponse:
-    """Score one response. An unanswered essay or upload gets 0 without waiting for a grader."""
-    review = item.review(response, prompt.points)
-    is_manual = review.points is None and response.is_answered and bool(prompt.fields)
+    """Score one response. An unanswered essay or upload gets 0 without waiting for a grader.
+
+    Args:
+        is_known: See `AnswerOrigin.is_known`.
+    """
+    review = item.review(response, prompt.points) if is_known else item.review_unknown(response)
+    is_manual = review.points is None and (response.is_answered or not is_known) and bool(prompt.fields)
     if mark.points is not None:
         points = min(mark.points, prompt.points)
         review = replace(review, points=points, credit=FULL_CREDIT * points // max(prompt.points, 1))
@@ -80,7 +93,7 @@ def score_response(
     elif not prompt.points:
         review = replace(review, points=0)
     result = ResponseResult(review, mark.comment, is_withdrawn)
-    reason = item.body.evaluate(response).review_reason if is_manual else ""
+    reason = item.body.evaluate(response).review_reason if is_manual and is_known else ""
     return ScoredResponse(prompt, response, result, is_manual, reason)
 
 

@@ -209,6 +209,16 @@ class QuizItem(Record):
             used_images(self.images, texts),
         )
 
+    def review_unknown(self, response: Response) -> ItemReview:
+        """Return the review of a response that holds only part of the answer: no score, general feedback."""
+        return replace(
+            self.review(response, 0),
+            credit=None,
+            points=None,
+            feedback=self.feedback,
+            images=used_images(self.images, [self.feedback]),
+        )
+
 
 def item_image(data: bytes, suffix: str) -> ItemImage:
     """Name an image after its content. `suffix` includes the dot."""

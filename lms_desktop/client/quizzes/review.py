@@ -1,7 +1,7 @@
 """The question-by-question results that are released to a student with their grade."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Annotated, Final
 
@@ -9,7 +9,8 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark, ResponseResult, ScoredResponse, score_response
-from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.paper.responses import AnswerOrigin, PageIds
+from lms_desktop.assessment.prompts import ItemPrompt, Response
 from lms_desktop.assessment.quiz import MAX_QUESTIONS, MAX_QUIZ_BYTES, QuizKey
 from lms_desktop.client.errors import InvalidInputError, as_update_required
 from lms_desktop.client.files.blobs import hash_mismatch_error
@@ -22,21 +23,42 @@ from lms_desktop.school.quizzes.quiz_records import MAX_INLINE_REVIEW_BYTES, Qui
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_attempts
 from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import pad, unpad
-from lms_desktop.wire import Count, InvalidDataError, Record, decode, encode
+from lms_desktop.wire import Count, InvalidDataError, Record, Since, decode, encode
 
 _SCORE_BYTES: Final = 64
 _HEADER_BYTES: Final = 128
 
 
+class _ScriptReview(Record):
+    """What the student of a quiz on paper needs besides the results. They never get the quiz's questions.
+
+    Attributes:
+        pages: All those of the script that was scored.
+        questions: One for each result. The prompts have no pictures, which would be stored once per student.
+    """
+
+    pages: PageIds
+    questions: Annotated[tuple[tuple[ItemPrompt, AnswerOrigin], ...], Meta(max_length=MAX_QUESTIONS)]
+
+
 class _ReviewContent(Record):
+    """For a quiz on paper, `script` is set, and `attempt` and `number` are 0."""
+
     attempt: Count
     number: Count
     results: Annotated[tuple[tuple[Response, ResponseResult], ...], Meta(max_length=MAX_QUESTIONS)]
+    script: Annotated[_ScriptReview | None, Since(2)] = None
 
 
 @dataclass(frozen=True, slots=True)
 class ReviewedAttempt:
-    """A student's counted attempt. `submission` holds its uploaded files."""
+    """A student's counted attempt, or their script.
+
+    Attributes:
+        number: 0 for a script.
+        responses: Those of a script have an `origin`, and their options are in printed order.
+        submission: It holds the uploaded files.
+    """
 
     number: int
     responses: tuple[ScoredResponse, ...]
@@ -47,6 +69,26 @@ def encode_review(
     key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse], *, show_answers: bool
 ) -> bytes:
     """Return the plaintext of a `QuizReview`, padded so that its size hides which feedback applies."""
+    results, size = _released_results(key, responses, show_answers=show_answers)
+    return pad(encode(_ReviewContent(attempt, number, results)), size)
+
+
+def encode_script_review(
+    key: QuizKey, pages: Iterable[int], responses: Sequence[ScoredResponse], *, show_answers: bool
+) -> bytes:
+    """Like `encode_review`, for the script with these page IDs. Without `responses`, it hides the results."""
+    results, size = _released_results(key, responses, show_answers=show_answers)
+    questions = tuple(
+        (replace(scored.prompt, images=()), scored.origin) for scored in responses if scored.origin
+    )
+    script = _ScriptReview(tuple(sorted(pages)), questions)
+    return pad(encode(_ReviewContent(0, 0, results, script)), size + len(encode(script)))
+
+
+def _released_results(
+    key: QuizKey, responses: Sequence[ScoredResponse], *, show_answers: bool
+) -> tuple[tuple[tuple[Response, ResponseResult], ...], int]:
+    """Return what the student may see, and an upper bound on its encoded size."""
     results = []
     size = _HEADER_BYTES
     for scored in responses:
@@ -56,7 +98,7 @@ def encode_review(
         item = replace(key.items[prompt.item].without_hints(), text="", name="", category="")
         size += len(encode((item, scored.response, result.comment))) + _SCORE_BYTES
         size -= sum(len(image.data) for image in prompt.images)
-    return pad(encode(_ReviewContent(attempt, number, tuple(results))), size)
+    return tuple(results), size
 
 
 async def review_record(session: Session, review: bytes, digest: bytes) -> QuizReview:
@@ -95,23 +137,33 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
     record = await load_record(
         session, QuizReview, course=quiz.course, assignment=quiz.assignment, student=student
     )
-    if record is None:
+    content = record and await read_review(session, record.content)
+    if content is None or not content.results:
         raise InvalidInputError(
             _("Your results are not available yet."),
             hint=_("They appear when your instructor releases them."),
         )
-    question_set = await load_student_questions(session, quiz)
-    content = await read_review(session, record.content)
     results = {
         response.item: (response, result if quiz.shows_answers(student) else result.without_answers())
         for response, result in content.results
     }
+    if content.script is not None:
+        return ReviewedAttempt(content.number, _script_responses(content.script, results), None)
+    question_set = await load_student_questions(session, quiz)
     prompts = [prompt for prompt in question_set.draw(student, content.number) if prompt.item in results]
     submissions = await session.query(list_assignment_submissions, quiz.assignment)
     return ReviewedAttempt(
         content.number,
         tuple(ScoredResponse(prompt, *results[prompt.item]) for prompt in prompts),
         next((row for row in submissions if row.attempt == content.attempt and not row.conflicting), None),
+    )
+
+
+def _script_responses(
+    script: _ScriptReview, results: Mapping[int, tuple[Response, ResponseResult]]
+) -> tuple[ScoredResponse, ...]:
+    return tuple(
+        ScoredResponse(prompt, *results[prompt.item], origin=origin) for prompt, origin in script.questions
     )
 
 
