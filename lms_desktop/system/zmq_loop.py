@@ -1,7 +1,7 @@
 """Read ZeroMQ sockets on an asyncio selector loop, at twice the throughput of `zmq.asyncio`.
 
-A socket's FD is edge-triggered: one edge can cover many messages, and sending can consume the edge. Readers
-must therefore drain with NOBLOCK and check EVENTS again after sending.
+A socket's FD is edge-triggered: one edge can cover many messages, and sending or reading EVENTS can consume
+the edge. Readers must therefore drain with NOBLOCK, and call `SocketReader.recheck` after either.
 """
 
 import asyncio
@@ -54,7 +54,7 @@ class SocketReader:
         self.recheck()
 
     def recheck(self) -> None:
-        """Schedule a read if messages are queued. Must be called after each send on the socket."""
+        """Schedule a read if messages are queued. Call it after each send and each `socket_events`."""
         if not self._drain_scheduled and not self._closed and socket_events(self._socket) & POLLIN:
             self._drain_scheduled = True
             self._loop.call_soon(self._drain)

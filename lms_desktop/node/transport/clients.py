@@ -137,7 +137,9 @@ class _Dealer:
 
     @property
     def is_writable(self) -> bool:
-        return bool(socket_events(self.socket) & _POLLOUT)
+        is_writable = bool(socket_events(self.socket) & _POLLOUT)
+        self._reader.recheck()
+        return is_writable
 
     def write(self, frames: Sequence[bytes]) -> bool:
         is_written = try_send(self.socket, frames)
