@@ -1,0 +1,57 @@
+"""Sorting scans by their corner codes."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from lms_desktop.assessment.paper.layout import Box, PageCode, PrintedCopy, PrintedPage, PrintLayout
+from lms_desktop.assessment.paper.sorting import CopyId, sort_scans
+
+RUN = "AAAAAAAAAA"
+LATER_RUN = "BBBBBBBBBB"
+CORNER = Box(0, 0, 10, 10)
+PAGE = PrintedPage(100, 100, (CORNER, CORNER, CORNER, CORNER))
+LAYOUTS = (
+    PrintLayout(RUN, (PrintedCopy((PAGE,) * 3), PrintedCopy((PAGE,) * 2))),
+    PrintLayout(LATER_RUN, (PrintedCopy((PAGE,)),)),
+)
+
+
+def test_shuffled_scans_show_what_is_missing_and_repeated() -> None:
+    codes = [PageCode(RUN, 1, 3), PageCode(LATER_RUN, 1, 1), PageCode(RUN, 1, 1), PageCode(RUN, 1, 3)]
+    copies = sort_scans(codes, LAYOUTS).copies
+    first = copies[CopyId(RUN, 1)]
+    assert first.current == {1: 2, 3: 3}
+    assert first.missing == [2]
+    assert first.repeated == {3: (0, 3)}
+    assert copies[CopyId(LATER_RUN, 1)].current == {1: 1}
+    assert [copy.is_scanned for copy in copies.values()] == [True, False, True]
+
+
+@pytest.mark.parametrize(
+    "code", [None, PageCode("CCCCCCCCCC", 1, 1), PageCode(RUN, 3, 1), PageCode(RUN, 2, 3)], ids=str
+)
+def test_page_that_was_not_printed_goes_to_no_copy(code: PageCode | None) -> None:
+    result = sort_scans([code], LAYOUTS)
+    assert result.unknown == (0,)
+    assert not any(copy.is_scanned for copy in result.copies.values())
+
+
+_CODES = st.builds(PageCode, st.sampled_from([RUN, LATER_RUN]), st.integers(1, 3), st.integers(1, 4))
+
+
+@given(st.lists(st.none() | _CODES))
+def test_every_scan_is_in_exactly_one_place(codes: list[PageCode | None]) -> None:
+    result = sort_scans(codes, LAYOUTS)
+    placed = [index for copy in result.copies.values() for scans in copy.scans for index in scans]
+    assert sorted([*placed, *result.unknown]) == list(range(len(codes)))
+
+
+def test_code_names_its_page_and_corner() -> None:
+    code = PageCode(RUN, 999, 99)
+    assert PageCode.parse(code.text(3)) == (code, 3)
+
+
+@pytest.mark.parametrize("text", ["", "https://example.org", f"{RUN}000010", f"{RUN}001000", f"{RUN}001014"])
+def test_other_qr_codes_name_no_page(text: str) -> None:
+    assert PageCode.parse(text) is None
