@@ -1,4 +1,4 @@
-"""A grader's marks on a submitted file. They are stored apart from the file, which is never modified."""
+"""A grader's marks on a submitted file or a script. They are stored apart from it, and never modify it."""
 
 from collections.abc import Iterable
 from enum import IntEnum
@@ -6,7 +6,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.wire import Count, Number, Record
+from lms_desktop.wire import Count, Number, Record, Since
 
 UNITS_PER_POINT: Final = 10
 MAX_COMMENT_LENGTH: Final = 2_000
@@ -46,6 +46,8 @@ class Annotation(Record):
         page: 0-based.
         points: Two opposite corners per highlighted rectangle, the position of a comment, or a stroke.
         lines: For `LINES`, the first and last line, 0-based.
+        script_page: The `ScriptPage.id` of the scanned page that it is on. `submission` and `page` are then
+            0, and `points` are on the image before its `quarter_turns`. See `client.paper.annotations`.
     """
 
     id: Number
@@ -58,6 +60,7 @@ class Annotation(Record):
     points: Annotated[tuple[Point, ...], Meta(min_length=1, max_length=MAX_POINTS)] = ((0, 0),)
     lines: tuple[LineIndex, LineIndex] = (0, 0)
     text: Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)] = ""
+    script_page: Annotated[Count, Since(2)] = 0
 
     @property
     def needs_text(self) -> bool:

@@ -10,14 +10,14 @@ from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Writers
-from lms_desktop.wire import Count
+from lms_desktop.wire import Count, Since
 
 AnnotationCopy = tuple[int, int]
 """Identifies one saved state of an annotation: (its batch's slot, its ID there)."""
 
 
 class AnnotationBatch(RecordContent):
-    """What one autosave changed on one submission.
+    """What one autosave changed on one submission or, if `script_page` is set, on one page of a script.
 
     A student's batches form an observed-remove set (Shapiro et al., 2011). Each autosave takes a new slot.
     An edit adds a copy and removes those that its author saw, so graders cannot overwrite each other. A batch
@@ -39,6 +39,7 @@ class AnnotationBatch(RecordContent):
     submission: Count
     annotations: Annotated[tuple[Annotation, ...], Meta(max_length=5_000)]
     removed: Annotated[tuple[AnnotationCopy, ...], Meta(max_length=5_000)] = ()
+    script_page: Annotated[Count, Since(2)] = 0
 
 
 def merge_batches(batches: Mapping[int, AnnotationBatch]) -> dict[Annotation, tuple[AnnotationCopy, ...]]:

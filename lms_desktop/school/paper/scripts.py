@@ -16,6 +16,7 @@ from lms_desktop.school.records import Readers, RecordBlob, RecordContent, Recor
 from lms_desktop.wire import Count, Number, Record
 
 MAX_SCRIPT_PAGES: Final = 120
+MAX_RESCANS: Final = 8
 
 
 class ScriptPage(Record):
@@ -26,6 +27,8 @@ class ScriptPage(Record):
         image: A JPEG with a key of its own. The command links it, so moving a page uploads nothing.
         quarter_turns: Clockwise, to apply when it is shown.
         printed: The layout of the page that `reading` identified, or that staff said it is.
+        replaces: The IDs of earlier scans of the same sheet, if all are straightened. It inherits their
+            annotations.
     """
 
     id: Number
@@ -33,6 +36,7 @@ class ScriptPage(Record):
     reading: PageReading
     quarter_turns: Annotated[int, Meta(ge=0, le=3)] = 0
     printed: PrintedPage | None = None
+    replaces: Annotated[tuple[Number, ...], Meta(max_length=MAX_RESCANS)] = ()
 
 
 class Script(RecordContent):
