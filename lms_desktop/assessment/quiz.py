@@ -57,6 +57,10 @@ class QuizSettings(Record):
     counted_attempt: Literal["highest", "latest"] = "highest"
     show_answers: bool = True
 
+    def on_paper(self) -> Self:
+        """Return the settings without those that apply only on computers."""
+        return replace(self, practice=False, attempts=1, minutes=0, exam_mode=False)
+
 
 class FixedQuestion(Record, tag="fixed"):
     """One question, by its ID in the bank. `points` replace its own in this quiz."""

@@ -16,7 +16,7 @@ from lms_desktop.client.courses.plan import Plan, PlanItem
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course, require_due_after
-from lms_desktop.client.coursework.unpublishing import unpublish_quiz
+from lms_desktop.client.coursework.unpublishing import require_uncounted, unpublish_quiz
 from lms_desktop.client.errors import (
     CannotDecryptError,
     CommandRejectedError,
@@ -24,7 +24,7 @@ from lms_desktop.client.errors import (
     InvalidInputError,
     NodeRequestError,
 )
-from lms_desktop.client.gradebook.changes import Edit, add_assignment, preview_changes, set_archived
+from lms_desktop.client.gradebook.changes import Edit, add_assignment
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import (
     as_assignment,
@@ -221,13 +221,8 @@ async def unpublish_item(session: Session, plan: Plan, item: PlanItem) -> None:
         content = (await get_section(session, course=course, section=item.record)).content
     elif not item.is_coursework:
         content = (await get_material(session, item.record)).content
-    elif await preview_changes(session, course, set_archived(item.record, True)):
-        # Unpublishing deletes the revisions that would explain the change to students.
-        raise InvalidInputError(
-            _("This assignment already counts in students' grades, so it cannot be unpublished."),
-            hint=_("Archive it or change its due date instead."),
-        )
     else:
+        await require_uncounted(session, course, item.record)
         row = await get_assignment(session, item.record)
         content = row.content
         if row.quiz is not None:

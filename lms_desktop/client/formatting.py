@@ -39,6 +39,11 @@ def absolute_dates() -> Iterator[None]:
         _is_for_later.reset(token)
 
 
+def format_no_work(*, is_on_paper: bool) -> str:
+    """Say why students have nothing to submit, as a phrase in lower case."""
+    return _("on paper") if is_on_paper else _("nothing to submit")
+
+
 def format_unsubmitted(due: int, zone: str, now_ms: int, *, is_topic: bool = False) -> str:
     """Return the status of work that is not submitted, which is normally the time left."""
     if due == NO_DUE_DATE or _is_for_later.get():

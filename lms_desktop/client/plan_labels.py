@@ -12,6 +12,7 @@ from lms_desktop.client.formatting import (
     format_availability,
     format_due,
     format_last_deadline,
+    format_no_work,
     format_schedule,
     format_size,
     now_ms,
@@ -102,7 +103,7 @@ class PlanLabels:
         if course.teaches and item.summary.selected_only:
             parts.append(_("assigned to nobody") if item.needs_selection else _("for selected students"))
         if course.teaches and not item.summary.expects_work:
-            parts.append(_("nothing to submit"))
+            parts.append(format_no_work(is_on_paper=item.summary.is_on_paper))
         elif course.is_staff and course.students and item.record and not item.archived:
             parts.append(
                 _format_submitted(item, count)

@@ -17,6 +17,7 @@ from lms_desktop.client.formatting import (
     format_datetime,
     format_due,
     format_full_date,
+    format_no_work,
     format_time_ago,
     now_ms,
 )
@@ -468,10 +469,11 @@ class StudentDashboard(DashboardPage):
             tone = ""
         elif item.due == deadlines.NO_DUE_DATE:
             time_left = ""
+        note = "" if item.expects_work else format_no_work(is_on_paper=item.is_on_paper)
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
-            _subtitle(item.course_title, due, "" if item.expects_work else _("nothing to submit")),
+            _subtitle(item.course_title, due, note),
             leading=self.course_icon(work_icon(item), item.course),
             trailing=(pill(time_left, tone),) if time_left else (),
             accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),

@@ -498,6 +498,7 @@ def test_canvas_declares_nothing_to_submit_and_an_export_keeps_that(read: Read, 
         essay = find(model, "Essay").assignment
         assert essay
         assert (essay.expects_work, essay.points) == ("online" in types, 750)
+        assert essay.is_on_paper == (types == "on_paper")
 
 
 def test_a_closing_date_before_the_due_date_is_reported(read: Read, backup: MoodleBackup) -> None:

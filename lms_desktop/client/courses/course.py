@@ -31,7 +31,7 @@ from lms_desktop.client.courses.versions import (
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
-from lms_desktop.client.formatting import format_unsubmitted
+from lms_desktop.client.formatting import format_no_work, format_unsubmitted
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses
@@ -495,7 +495,7 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
     if status.held is not None:
         return _("waiting to be accepted")
     if not status.expects_work:
-        return _("nothing to submit")
+        return format_no_work(is_on_paper=status.is_on_paper)
     if status.is_waived:
         return _("not required")
     if status.is_voluntary:

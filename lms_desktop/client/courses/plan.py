@@ -347,6 +347,8 @@ def _summarise_quiz(quiz: QuizDraft) -> ItemSummary:
         selected_only=quiz.selected_only,
         opens=quiz.opens,
         closes=quiz.closes,
+        expects_work=not quiz.is_on_paper,
+        is_on_paper=quiz.is_on_paper,
     )
 
 

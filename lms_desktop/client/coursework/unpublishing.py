@@ -9,10 +9,12 @@ from lms_desktop.client.coursework.coursework import Coursework
 from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import get_manifest
+from lms_desktop.client.gradebook.changes import preview_changes, set_archived
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import as_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.lost_starts import read_start_copies
 from lms_desktop.client.quizzes.publishing import (
+    could_students_read,
     load_quiz,
     load_staff_questions,
     require_quiz_drafts,
@@ -21,12 +23,25 @@ from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import QuizRow, list_attempts
 
 
-async def unpublish_quiz(session: Session, work: Coursework) -> None:
-    """Make a published quiz editable again. It keeps its place, category, audience and extensions.
+async def require_uncounted(session: Session, course: int, assignment: int) -> None:
+    """Raise `InvalidInputError` if an assignment affects totals.
+
+    Unpublishing deletes the revisions that would explain the change to students.
+    """
+    if await preview_changes(session, course, set_archived(assignment, True)):
+        raise InvalidInputError(
+            _("This assignment already counts in students' grades, so it cannot be unpublished."),
+            hint=_("Archive it or change its due date instead."),
+        )
+
+
+async def unpublish_quiz(session: Session, work: Coursework) -> QuizDraft:
+    """Make a published quiz a draft, and return that. It keeps its place, category, audience and extensions.
 
     The draft uses the bank's questions as they are now, or the published ones if their key was corrected.
 
@@ -46,6 +61,7 @@ async def unpublish_quiz(session: Session, work: Coursework) -> None:
     bank = ItemBank(session, work.course)
     load_plan = copy_questions if await _is_corrected(session, quiz) else duplicate_questions
     draft = as_quiz_draft(work.content, await load_plan(session, work, bank))
+    draft = replace(draft, was_readable=await could_students_read(session, quiz))
     key = (await load_staff_questions(session, quiz)).answer_key
     assert key is not None
     if draft.points == key.points:
@@ -58,6 +74,7 @@ async def unpublish_quiz(session: Session, work: Coursework) -> None:
     definition = QuizDefinition(quiz.settings, quiz.manifest, size, quiz.key, key_slot=quiz.key_slot)
     content = replace(work.content, files=None)
     await drafts.unpublish(session, course=work.course, item_id=work.record, content=content, quiz=definition)
+    return draft
 
 
 async def _has_started(session: Session, quiz: QuizRow) -> bool:

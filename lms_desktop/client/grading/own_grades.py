@@ -79,7 +79,7 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
 
 def _unsubmitted_badge(entry: StudentGradeEntry) -> tuple[str, str]:
     if not entry.expects_work:
-        return _("Nothing to submit"), ""
+        return _("On paper") if entry.is_on_paper else _("Nothing to submit"), ""
     if entry.is_practice:
         return _("Practice"), ""
     if entry.is_waived or entry.is_voluntary:

@@ -276,11 +276,18 @@ class CourseImport:
         return replace(item, text=text)
 
     def _with_supported_type(self, item: CourseItem) -> CourseItem:
-        """Ask for files instead of nothing, and report it, if the school cannot use that type yet."""
+        """Use the default submission type, and report that, if the school cannot use the item's yet."""
+        if item.quiz and item.quiz.is_on_paper and not self._session.supports(SubmissionType.PAPER):
+            note = _("It is taken on computers. “On paper” needs every computer to be updated.")
+            return replace(item, quiz=replace(item.quiz, is_on_paper=False)).with_notes(note)
         work = item.assignment
         if work is None or work.expects_work or self._session.supports(work.submission_type):
             return item
-        note = _("It asks for files. “Nothing to submit” needs every computer to be updated.")
+        note = (
+            _("It asks for files. “On paper” needs every computer to be updated.")
+            if work.is_on_paper
+            else _("It asks for files. “Nothing to submit” needs every computer to be updated.")
+        )
         return replace(item, assignment=replace(work, submission_type=SubmissionType.FILES)).with_notes(note)
 
     def _with_supported_dates(self, item: CourseItem) -> CourseItem:

@@ -50,6 +50,7 @@ from lms_desktop.wire import InvalidDataError, added_fields, at_version, decode,
 
 _CONTENT_TAG: Final = domain_tag("quiz-content")
 _SEED_TAG: Final = domain_tag("attempt-seed")
+_FINGERPRINT_TAG: Final = domain_tag("question-set")
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -61,8 +62,17 @@ class QuestionSet:
     answer_key: QuizKey | None
 
     def draw(self, student: int, number: int) -> tuple[ItemPrompt, ...]:
-        """Return the questions of a student's attempt. The student cannot choose the seed."""
-        return self.content.draw(keyed_hash(self.content_key, _SEED_TAG, encode((student, number))))
+        """Return the questions of a student's attempt."""
+        return self.content.draw(self.seed(student, number))
+
+    def seed(self, student: int, number: int) -> bytes:
+        """Return the seed of a student's attempt, which they cannot choose."""
+        return keyed_hash(self.content_key, _SEED_TAG, encode((student, number)))
+
+    @property
+    def fingerprint(self) -> bytes:
+        """Identifies the questions without revealing them. Only republishing changes it."""
+        return keyed_hash(self.content_key, _FINGERPRINT_TAG)
 
     def with_every_question(self) -> "QuestionSet":
         """Return a copy whose random draws take their whole pools."""
@@ -266,6 +276,16 @@ async def load_student_questions(session: Session, quiz: QuizRow) -> QuestionSet
         return await asyncio.to_thread(read)
     except InvalidDataError as error:
         raise hash_mismatch_error() from error
+
+
+async def could_students_read(session: Session, quiz: QuizRow) -> bool:
+    """Return whether any student has been given the key of a quiz's questions (instructors)."""
+    if quiz.key is not None:
+        return True
+    record = await load_record(
+        session, ExamKey, course=quiz.course, assignment=quiz.assignment, slot=quiz.key_slot
+    )
+    return record is not None and record.row.is_released
 
 
 async def find_practice_key(session: Session, quiz: QuizRow) -> RecordBlob | None:

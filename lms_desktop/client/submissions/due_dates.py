@@ -2,12 +2,19 @@
 
 from dataclasses import dataclass
 
-from lms_desktop.client.formatting import format_deadline, format_unsubmitted
+from lms_desktop.client.formatting import format_deadline, format_no_work, format_unsubmitted
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.deadlines import format_interval
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+
+
+def explain_no_work(*, is_on_paper: bool) -> str:
+    """Tell a student why they have nothing to submit."""
+    if is_on_paper:
+        return _("You write this on paper, and your instructor collects it. There is nothing to submit here.")
+    return outcome_message(Outcome.NOTHING_TO_SUBMIT)
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +84,7 @@ class StudentDeadline:
 
     def _unsubmitted_summary(self) -> str:
         if not self.status.expects_work:
-            return _("nothing to submit")
+            return format_no_work(is_on_paper=self.status.is_on_paper)
         if self.status.is_waived:
             return _("not required")
         if self.is_upcoming:
@@ -99,7 +106,7 @@ class StudentDeadline:
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
         if not self.status.expects_work:
-            return outcome_message(Outcome.NOTHING_TO_SUBMIT)
+            return explain_no_work(is_on_paper=self.status.is_on_paper)
         return self._dates_text()
 
     def _dates_text(self) -> str:

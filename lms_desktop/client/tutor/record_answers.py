@@ -16,6 +16,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.decryption import decrypt_own_details
+from lms_desktop.client.submissions.due_dates import explain_no_work
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.client.submissions.student_assignment import (
     AssignmentDetails,
@@ -32,7 +33,7 @@ from lms_desktop.school.deadlines import (
     has_passed,
     to_local,
 )
-from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions.submission_status import (
     list_graded_assignments,
     list_outstanding_assignments,
@@ -148,7 +149,7 @@ async def _answer_for_assignment(
 ) -> list[str]:
     """Return the answer's sentences, most important first."""
     if not state.row.content.expects_work and _is_about_submitting(state, reason):
-        return [outcome_message(Outcome.NOTHING_TO_SUBMIT), *_describe_due_date(state)]
+        return [explain_no_work(is_on_paper=state.row.content.is_on_paper), *_describe_due_date(state)]
     details = state.details
     match reason:
         case RelevanceReason.MISSING if details is not None:

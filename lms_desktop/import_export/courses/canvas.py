@@ -96,7 +96,7 @@ def _read_coursework(
 
 def _submission_type(types: set[str], *, has_text: bool) -> SubmissionType:
     if types <= {"none", "on_paper", "not_graded"}:
-        return SubmissionType.NONE
+        return SubmissionType.PAPER if "on_paper" in types else SubmissionType.NONE
     is_typed = has_text and not types & {"online_upload", "media_recording"}
     return SubmissionType.TEXT if is_typed else SubmissionType.FILES
 

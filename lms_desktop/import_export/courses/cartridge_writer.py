@@ -215,7 +215,7 @@ def _main_path(item: CourseItem) -> str:
 
 
 def _submission_settings(assignment: Assignment) -> Element:
-    """Common Cartridge has no format for nothing to submit, so that uses Canvas's extension."""
+    """Common Cartridge cannot say “on paper” or “nothing to submit”, so those use Canvas's extension."""
     make = _ASSIGNMENT
     if assignment.expects_work:
         is_typed = assignment.submission_type is SubmissionType.TEXT
@@ -224,7 +224,7 @@ def _submission_settings(assignment: Assignment) -> Element:
         _CANVAS.assignment(
             _CANVAS.points_possible(f"{assignment.points / 100:.2f}"),
             _CANVAS.grading_type("points" if assignment.points else "not_graded"),
-            _CANVAS.submission_types("on_paper" if assignment.points else "none"),
+            _CANVAS.submission_types("on_paper" if assignment.is_on_paper else "none"),
         )
     )
 

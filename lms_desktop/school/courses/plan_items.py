@@ -51,6 +51,7 @@ class ItemSummary(Row):
     opens: Annotated[int | None, Since(2)] = None
     closes: Annotated[int | None, Since(2)] = None
     expects_work: Annotated[bool, Since(2)] = True
+    is_on_paper: Annotated[bool, Since(2)] = False
 
 
 def _coursework_kind(submission_type: SubmissionType) -> ItemKind:
@@ -75,6 +76,7 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
             opens=content.opens,
             closes=content.closes,
             expects_work=content.expects_work,
+            is_on_paper=content.is_on_paper,
         )
     if content.link:
         return ItemSummary(ItemKind.LINK, title, content.link)
@@ -146,6 +148,7 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
                 opens=opens,
                 closes=closes,
                 expects_work=submission_type.expects_work,
+                is_on_paper=submission_type is SubmissionType.PAPER,
             )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))

@@ -23,7 +23,7 @@ class PrintRun(RecordContent):
         students: Copy ``n`` was printed for ``students[n - 1]``, or is a `SPARE`.
         blob: The encoded `PrintLayout`.
         options: The encoded settings that it was printed with.
-        questions: Identifies the quiz questions that were printed. Empty for the teacher's own PDF.
+        questions: The `QuestionSet.fingerprint` of a quiz. Empty for the teacher's own PDF.
     """
 
     TYPE = "print-run"

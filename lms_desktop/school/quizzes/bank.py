@@ -60,6 +60,7 @@ class QuizDraft(RecordContent):
         published_as: The assignment that it last became, or 0. Publishing on a schedule does not set it.
         points: The points possible to which scores are scaled, or 0 for the sum of the questions.
         students: Whom it will be assigned to, if `selected_only`.
+        was_readable: It has been unpublished, and students could read its questions before.
     """
 
     TYPE = "quiz-draft"
@@ -84,3 +85,4 @@ class QuizDraft(RecordContent):
     opens: Annotated[Timestamp | None, Since(2)] = None
     closes: Annotated[Timestamp | None, Since(2)] = None
     is_on_paper: Annotated[bool, Since(2)] = False
+    was_readable: Annotated[bool, Since(2)] = False

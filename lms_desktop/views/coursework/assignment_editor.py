@@ -96,8 +96,9 @@ class AssignmentEditor(CourseworkEditor):
         self._update_tabs()
 
     def _suggest_grading(self) -> None:
+        assert isinstance(self._settings, SubmissionForm)
         if not self._edited_parts():  # Ungraded work has no rubric.
-            self.details.suggest_grading(self._expects_work)
+            self.details.suggest_grading(self._settings.submission_type)
 
     def _update_tabs(self) -> None:
         is_program = isinstance(self._settings, SubmissionForm) and self._settings.asks_for_program

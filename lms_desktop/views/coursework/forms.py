@@ -1,10 +1,11 @@
 """The forms of the Details and Settings tabs."""
 
 from contextlib import suppress
+from typing import cast
 
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QRadioButton, QWidget
+from PySide6.QtWidgets import QBoxLayout, QRadioButton, QWidget
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizSettings
@@ -12,6 +13,7 @@ from lms_desktop.client.courses.audience import Audience
 from lms_desktop.client.courses.dates import require_ordered_dates
 from lms_desktop.client.courses.file_requirements import format_requirements, requires_code
 from lms_desktop.client.coursework.coursework import DEFAULT_POINTS, Coursework
+from lms_desktop.client.coursework.on_paper import format_readable_warning
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.quizzes.publishing import supports_quiz_drafts
@@ -119,13 +121,14 @@ class DetailsForm(QWidget):
             else _("This due date is in the past.")
         )
 
-    def suggest_grading(self, expects_work: bool) -> None:
+    def suggest_grading(self, submission_type: SubmissionType) -> None:
         """Make a new item with nothing to submit ungraded, unless the user has chosen its points."""
+        is_reading = submission_type is SubmissionType.NONE
         is_default = self.grading.currentIndex() == GradingType.POINTS and not self.points.isModified()
-        if self._work.is_new and is_default and not expects_work:
+        if self._work.is_new and is_default and is_reading:
             self._is_grading_suggested = True
             self.grading.setCurrentIndex(GradingType.UNGRADED)
-        elif expects_work and self._is_grading_suggested:
+        elif not is_reading and self._is_grading_suggested:
             self._is_grading_suggested = False
             if self.grading.currentIndex() == GradingType.UNGRADED:
                 self.grading.setCurrentIndex(GradingType.POINTS)
@@ -179,7 +182,13 @@ class SubmissionForm(QWidget):
 
     PROGRAM = 2
     """The index of this choice."""
-    _TYPES = (SubmissionType.FILES, SubmissionType.TEXT, SubmissionType.FILES, SubmissionType.NONE)
+    _TYPES = (
+        SubmissionType.FILES,
+        SubmissionType.TEXT,
+        SubmissionType.FILES,
+        SubmissionType.PAPER,
+        SubmissionType.NONE,
+    )
     """The type that each choice is stored as."""
 
     type_changed = Signal()
@@ -193,9 +202,16 @@ class SubmissionForm(QWidget):
         self._type = DropDown("coursework.submission_type", _("Students submit"))
         self._type.addItems([_("Files"), _("A typed answer"), _("A Python program")])
         if context.session.supports(SubmissionType.NONE):
-            self._type.addItem(_("Nothing (reading or work on paper)"))
+            self._type.addItems([_("On paper"), _("Nothing (reading or an activity in class)")])
         self._files = FileRequirementFields(context, host.tasks, work.course, old)
-        self.setLayout(vbox(hbox(form_field(_("Students submit"), self._type), None), self._files, gap=12))
+        self._paper_note = label(
+            _("You collect the work, and can scan it to grade and return it. Nobody is missing or late."),
+            "small",
+            wrap=True,
+        )
+        self._paper_note.hide()
+        choice = hbox(form_field(_("Students submit"), self._type), None)
+        self.setLayout(vbox(choice, self._files, self._paper_note, gap=12))
         self._type.currentIndexChanged.connect(self._on_type_changed)
         self._type.activated.connect(self._suggest_files)
         self._type.activated.connect(self.type_chosen)
@@ -215,6 +231,7 @@ class SubmissionForm(QWidget):
 
     def _on_type_changed(self) -> None:
         self._files.setVisible(self.submission_type is SubmissionType.FILES)
+        self._paper_note.setVisible(self.submission_type is SubmissionType.PAPER)
         self._show_examples()
         self.type_changed.emit()
 
@@ -282,33 +299,67 @@ class TopicForm(QWidget):
 class QuizSettingsForm(SettingsFields):
     """How a quiz is taken. Some settings are fixed once it is published."""
 
-    def __init__(self, settings: QuizSettings, *, is_published: bool) -> None:
+    medium_changed = Signal()
+    """`is_on_paper` has changed."""
+
+    def __init__(self, context: PageContext, work: Coursework, settings: QuizSettings) -> None:
         super().__init__("coursework", settings)
         self.setObjectName("coursework.settings")
+        self._is_published = work.row is not None
+        self._was_readable = work.quiz_draft is not None and work.quiz_draft.content.was_readable
+        self._medium = DropDown("coursework.medium", _("Students take it"))
+        self._medium.addItems([_("On computers"), _("On paper")])
+        self._medium.setCurrentIndex(int(work.content.is_on_paper))
+        medium = wrap_layout(hbox(form_field(_("Students take it"), self._medium), None))
         self._notice = Banner()
-        self.layout().addWidget(self._notice)
-        if is_published:
-            for name in FIXED_SETTINGS:
-                self.flags[name].setEnabled(False)
-            self._notice.set_message(
-                _(
-                    "Attempts in progress get a longer time limit, but never a shorter one. "
-                    "To change the questions or a disabled setting, unpublish the quiz or duplicate it."
-                )
-            )
-        else:
-            self.flags["practice"].toggled.connect(self._on_practice)
-            self._on_practice(settings.practice)
+        column = cast(QBoxLayout, self.layout())
+        column.insertWidget(0, medium)
+        column.addWidget(self._notice)
+        medium.stackUnder(self.limits)  # `tab_order` follows the order of children
+        medium.setVisible(context.session.supports(SubmissionType.PAPER))
+        if self._is_published:
+            for field in (self._medium, *(self.flags[name] for name in FIXED_SETTINGS)):
+                field.setEnabled(False)
+        self._medium.currentIndexChanged.connect(self._update_fields)
+        self._medium.currentIndexChanged.connect(self.medium_changed)
+        self.flags["practice"].toggled.connect(self._update_fields)
+        self._update_fields()
 
-    def _on_practice(self, is_practice: bool) -> None:
+    @property
+    def is_on_paper(self) -> bool:
+        return self._medium.currentIndex() == 1
+
+    def value(self) -> QuizSettings:
+        """Return the settings as entered, without those that are hidden."""
+        return super().value().on_paper() if self.is_on_paper else super().value()
+
+    def _update_fields(self) -> None:
+        for field in (self.limits, self.flags["exam_mode"], self.flags["practice"]):
+            field.setHidden(self.is_on_paper)
+        if not self._is_published:
+            is_practice = self.flags["practice"].isChecked()
+            self.flags["exam_mode"].setEnabled(not is_practice)
+            if is_practice:
+                self.flags["exam_mode"].setChecked(False)
+        self._notice.set_message(*self._find_notice())
+
+    def _find_notice(self) -> tuple[str, str]:
+        """Return a text and its colour tone."""
+        if self._is_published:
+            running = _("Attempts in progress get a longer time limit, but never a shorter one.")
+            fixed = _("To change the questions or a disabled setting, unpublish the quiz or duplicate it.")
+            return fixed if self.is_on_paper else f"{running} {fixed}", "accent"
+        if self.is_on_paper and self._was_readable:
+            return format_readable_warning(), "warning"
+        if self.is_on_paper:
+            return _(
+                "Publish it, then choose Print. Students' computers cannot read the questions."
+            ), "accent"
         warning = _(
             "A practice quiz's answer key is stored on students' computers, for every question that it can "
             "draw. Do not use those questions in a graded quiz."
         )
-        self._notice.set_message(warning if is_practice else "", "warning")
-        self.flags["exam_mode"].setEnabled(not is_practice)
-        if is_practice:
-            self.flags["exam_mode"].setChecked(False)
+        return warning if self.flags["practice"].isChecked() else "", "warning"
 
 
 class AudienceForm(QWidget):

@@ -410,6 +410,8 @@ def _list_facts(work: Coursework, zone: str) -> list[str]:
         facts.append(_("closes {time}").format(time=format_datetime(content.closes, zone, now_ms())))
     if _is_final(work):
         facts.append(format_grading(content))
+    if content.is_on_paper:
+        facts.append(_("on paper"))
     if content.selected_only:
         facts.append(_("for selected students"))
     return facts

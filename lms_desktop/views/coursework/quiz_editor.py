@@ -41,8 +41,10 @@ class QuizEditor(CourseworkEditor):
         record = data.work.quiz_draft
         self._bank = bank
         self._original = record.content if record else QuizDraft("")
-        self.settings = QuizSettingsForm(
-            row.quiz if row and row.quiz else self._original.plan.settings, is_published=row is not None
+        settings = row.quiz if row and row.quiz else self._original.plan.settings
+        self.settings = QuizSettingsForm(self.context, data.work, settings)
+        self.settings.medium_changed.connect(
+            lambda: self.details.set_expects_work(not self.settings.is_on_paper)
         )
         self.add_settings(_("Attempts"), self.settings)
         if row is None:
@@ -84,6 +86,7 @@ class QuizEditor(CourseworkEditor):
             plan=self._plan(),
             selected_only=content.selected_only,
             students=self.audience.selection or (),
+            is_on_paper=self.settings.is_on_paper,
         )
         publish_at = self.audience.schedule.value()
         if not as_draft:

@@ -13,7 +13,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.submitting import list_queued_attempts
 from lms_desktop.client.quizzes.timing import load_extra_time
 from lms_desktop.client.records import load_records
-from lms_desktop.client.submissions.due_dates import StudentDeadline
+from lms_desktop.client.submissions.due_dates import StudentDeadline, explain_no_work
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.quizzes.quiz_records import QuizReview
@@ -149,9 +149,12 @@ class QuizPanel(Card):
         self._show_start(attempts, details.deadline)
         self._show_practice(quiz, details, has_attempt=attempts.can_continue)
         self._review.setVisible(bool(reviews) or (settings.practice and len(rows) > len(open_attempts)))
-        self._heading.setText(_heading(settings))
+        self._heading.setText(_("On paper") if quiz.is_on_paper else _heading(settings))
+        conditions = _conditions(settings, attempts.used, attempts.allowed, extra)
+        if quiz.is_on_paper:
+            conditions = [("file", explain_no_work(is_on_paper=True))]
         clear_layout(self._facts)
-        for icon_name, text in _conditions(settings, attempts.used, attempts.allowed, extra):
+        for icon_name, text in conditions:
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
         self._show_attempts(rows, details)
         self.show()
@@ -159,6 +162,10 @@ class QuizPanel(Card):
     def _show_start(self, attempts: _Attempts, deadline: StudentDeadline) -> None:
         number = len(attempts.rows) + (not attempts.is_open)
         self._route = Route("attempt", attempts.quiz.assignment, deadline.status.course_title, number)
+        if attempts.quiz.is_on_paper:
+            self._notice.set_message("")
+            self._start.hide()
+            return
         obstacle = attempts.describe_obstacle(deadline)
         if is_reopened(attempts.rows):
             notice = _("Your instructor reopened your attempt. Your answers are kept.")

@@ -434,4 +434,6 @@ def _idle_title(details: AssignmentDetails) -> str:
     status = details.deadline.status
     if details.current_version or status.exempt:
         return _("Your submission")
+    if status.is_on_paper:
+        return _("On paper")
     return _("Not submitted yet") if status.expects_work else _("Nothing to submit")

@@ -76,7 +76,7 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
     notices = await _list_notices(session, details, rejected)
     work = (
         storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
-        if is_quiz
+        if is_quiz and not details.row.content.is_on_paper
         else await _work(app, details, known_arrival)
     )
     history = None if is_quiz else await _history(app, details)

@@ -99,7 +99,7 @@ async def show(app: App) -> Element:
                     due += " " + _("(extended)")
                 badge = None if is_copy and status.needs_resubmission else _badge(status, now, zone)
                 groups.setdefault(_period(status.due, now, zone), []).append(
-                    entry(status, due, "quiz", badge, pill(_("At school")))
+                    entry(status, due, "quiz", badge, not status.is_on_paper and pill(_("At school")))
                     if status.assignment in quizzes
                     else entry(status, due, "discussion" if status.is_topic else "assignment", badge)
                 )
@@ -193,7 +193,7 @@ def _badge(status: SubmissionStatusRow, now: int, zone: str) -> Element | None:
     if status.availability.is_upcoming(now):
         return pill(format_availability(status.availability, now, zone))
     if not status.expects_work:
-        return pill(_("Nothing to submit"))
+        return pill(_("On paper") if status.is_on_paper else _("Nothing to submit"))
     return pill(_("Missing"), "danger") if status.is_missing(now) else None
 
 

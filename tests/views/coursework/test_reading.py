@@ -30,7 +30,7 @@ def test_reading_is_ungraded_listed_until_its_date_and_never_missing(open_app) -
     omar.run(course.enrol(session, course=home, students=(mia.window.session.person.number,)))
     open_new(omar, home)
     omar.type("coursework.title", "Chapter 3")
-    choose_submission_type(omar, "Nothing (reading or work on paper)")
+    choose_submission_type(omar, "Nothing (reading or an activity in class)")
     omar.press("coursework.ok")
     omar.wait_until(lambda: omar.page.work.row is not None)
     row = omar.page.work.row

@@ -52,10 +52,18 @@ def _describe(part: ItemPart, state: CopyState) -> str:
         case ItemPart.SUBMISSION:
             return _describe_submission(state)
         case ItemPart.QUIZ_MODE:
-            return _("Practice") if value else _("Exam") if state.values["exam_mode"] else _("Quiz")
+            return _describe_quiz_mode(state)
     if isinstance(value, bool):
         return _("Yes") if value else _("No")
     return _FORMATTERS.get(part, str)(value)
+
+
+def _describe_quiz_mode(state: CopyState) -> str:
+    if state.values["is_on_paper"]:
+        return _("On paper")
+    if state.values["practice"]:
+        return _("Practice")
+    return _("Exam") if state.values["exam_mode"] else _("Quiz")
 
 
 def _describe_grading(state: CopyState) -> str:

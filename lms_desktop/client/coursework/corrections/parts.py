@@ -54,7 +54,7 @@ class ItemPart(Enum):
     RUBRIC = N_("Rubric"), ("criteria",)
     TESTS = N_("Python tests"), ("suite",)
     QUESTIONS = N_("Questions"), ("questions",)
-    QUIZ_MODE = N_("Practice or exam mode"), ("practice", "exam_mode")
+    QUIZ_MODE = N_("How it is taken"), ("practice", "exam_mode", "is_on_paper")
     ATTEMPTS = N_("Attempts allowed"), ("attempts",)
     TIME_LIMIT = N_("Time limit"), ("minutes",)
     COUNTED_ATTEMPT = N_("Score to keep"), ("counted_attempt",)
@@ -162,6 +162,7 @@ async def _load_quiz(session: Session, item: PlanItem, work: Coursework) -> Copy
         "grading": None,  # follows from `practice`
         "points": 0 if content.points == key.points else content.points,
         "questions": _comparable_questions(key),
+        "is_on_paper": content.is_on_paper,
         **asdict(settings),
     }
     return CopyState(work.course, item, content, work.row.revision if work.row else 0, values, work)

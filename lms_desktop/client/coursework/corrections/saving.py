@@ -170,6 +170,8 @@ async def _save_quiz_draft(session: Session, edit: CopyEdit) -> None:
         await require_online(session)
         plan = replace(plan, entries=(await copy_questions(session, source, bank)).entries)
     quiz = replace(quiz, title=content.title, text=content.text, points=content.points, plan=plan)
+    if ItemPart.QUIZ_MODE in edit.parts:
+        quiz = replace(quiz, is_on_paper=edit.correction.after.values["is_on_paper"])
     if work.scheduled_at is None:
         await save_quiz_draft(bank, work.plan_id, quiz)
     else:

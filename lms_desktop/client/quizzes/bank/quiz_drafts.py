@@ -198,6 +198,11 @@ async def publish_quiz_draft(
     return await asyncio.shield(_schedule(bank, slot, draft, key, plan_draft, publish_at))
 
 
+async def republish_quiz(bank: ItemBank, slot: int, draft: QuizDraft, key: QuizKey) -> int:
+    """Publish a quiz that was just unpublished, with these questions. Return its new assignment ID."""
+    return await _publish(bank, slot, draft, key, await _find_plan_draft(bank, slot))
+
+
 async def _publish(
     bank: ItemBank, slot: int, draft: QuizDraft, key: QuizKey, plan_draft: Draft[Content] | None
 ) -> int:
@@ -209,7 +214,9 @@ async def _publish(
     with suppress(ClientError):  # reporting a failure now would invite publishing twice
         if plan_draft is None:
             await _keep_category(bank, scheme.rule_for(slot, draft.published_as), assignment)
-        await _save_record(bank, slot, replace(draft, published_as=assignment, students=()))
+        await _save_record(
+            bank, slot, replace(draft, published_as=assignment, students=(), was_readable=False)
+        )
     if draft.students and plan_draft is None:
         await assign_to(bank.session, assignment=assignment, students=draft.students)
     return assignment

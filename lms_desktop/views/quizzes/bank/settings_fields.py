@@ -7,7 +7,7 @@ from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_MINUTES, QuizSettings
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.quizzes.bank.quiz_entries import spin_box
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
-from lms_desktop.views.widgets.common import hbox, vbox
+from lms_desktop.views.widgets.common import hbox, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.fields import DropDown
 
@@ -21,7 +21,7 @@ SETTING_TITLES = {
 
 
 class SettingsFields(QWidget):
-    """Edits `QuizSettings`. `flags` has the check boxes by attribute."""
+    """Edits `QuizSettings`. `flags` has the check boxes by attribute, and `limits` the other fields."""
 
     def __init__(self, prefix: str, settings: QuizSettings) -> None:
         super().__init__()
@@ -40,14 +40,14 @@ class SettingsFields(QWidget):
         for name, box in self.flags.items():
             box.setChecked(getattr(settings, name))
         counted = form_field(_("Score to keep"), self.counted)
-        self.setLayout(
+        self.limits = wrap_layout(
             vbox(
                 hbox(form_field(self.minutes.accessibleName(), self.minutes), None),
                 hbox(form_field(_("Attempts allowed"), self.attempts), counted, None, gap=12),
-                vbox(*self.flags.values(), gap=0),
                 gap=12,
             )
         )
+        self.setLayout(vbox(self.limits, vbox(*self.flags.values(), gap=0), gap=12))
 
     def value(self) -> QuizSettings:
         """Return the settings as entered."""
