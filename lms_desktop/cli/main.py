@@ -150,6 +150,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:  # noqa: C901 - one 
             from lms_desktop.documents.preview import server
 
             return server.main(*rest)
+        case ["readscan"]:
+            from lms_desktop.documents.paper import scan_server
+
+            return scan_server.main()
         case ["play"]:
             from lms_desktop.documents.media import server as media_server
 

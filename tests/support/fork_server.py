@@ -34,6 +34,7 @@ PRELOADED_MODULES = {
     "convert": ("lms_desktop.documents.office.converter", "pypdfium2"),
     "makepdf": ("lms_desktop.documents.pdf_converter", "pypdfium2"),
     "openfile": (*(f"lms_desktop.documents.preview.{name}" for name in _PREVIEW_MODULES), "pypdf"),
+    "readscan": ("lms_desktop.documents.paper.scan_server", "lms_desktop.documents.paper.page_reader"),
     "tutor extract": ("lms_desktop.documents.text_extractor", "pypdfium2", "pypdf"),
 }
 """Modules that each subcommand's server imports in advance."""

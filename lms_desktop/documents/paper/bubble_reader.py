@@ -1,0 +1,117 @@
+"""Decides which bubbles are marked, and which questions a person must check.
+
+A question is read only if each of its bubbles is clearly marked or clearly empty. Pens and habits differ, so
+a mark is compared with the student's other marks on the page.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+from PIL import Image
+
+from lms_desktop.assessment.paper.layout import BubbleGroup
+from lms_desktop.assessment.paper.readings import BubbleReading
+from lms_desktop.documents.paper.bubble_ink import BubbleInk, measure_bubbles
+
+_TRACE: Final = 0.035
+"""The least mean ink that may be a mark."""
+_MIN_INK: Final = 0.11
+"""The least mean ink of a clear mark: a fine tick."""
+_MIN_DARKNESS: Final = 0.27
+"""Lighter marks look like erasures, or like print on the other side, even if the page has no others."""
+_MIN_MARKS: Final = 3
+"""How many marks show a student's habit."""
+
+
+class _Habit(NamedTuple):
+    """The ranges of `BubbleInk` values that are a clear mark on this page."""
+
+    min_inside: float
+    max_inside: float
+    min_darkness: float
+    max_outside: float
+
+
+_UNKNOWN_HABIT: Final = _Habit(min_inside=0.15, max_inside=np.inf, min_darkness=0.45, max_outside=1)
+
+
+def read_bubbles(
+    page: Image.Image, groups: Sequence[BubbleGroup], pixels_per_unit: float, *, is_bilevel: bool
+) -> tuple[BubbleReading, ...]:
+    """Return a reading for each group of a straightened page.
+
+    Args:
+        pixels_per_unit: The image's scale, relative to the groups' coordinates.
+        is_bilevel: The scan is black and white, so an empty bubble may have had light pencil in it.
+    """
+    if not groups:
+        return ()
+    inks = measure_bubbles(page, groups, pixels_per_unit)
+    habit = _learn_habit(inks)
+    may_have_slipped = _may_have_slipped(groups, inks)
+    readings = []
+    for group, ink in zip(groups, inks, strict=True):
+        marked = ink.inside > 0.7 * habit.min_inside
+        is_complete = marked.any() if group.is_single else marked.all()
+        is_clear = (
+            ink.is_found.all()
+            and not may_have_slipped
+            and (is_complete or not is_bilevel)
+            and (marked.sum() <= 1 or not group.is_single)
+            and _is_clearly_marked(ink, habit)[marked].all()
+            and _is_clearly_empty(ink, marked, group.is_single)[~marked].all()
+        )
+        readings.append(BubbleReading(tuple(np.flatnonzero(marked).tolist()), needs_review=not is_clear))
+    return tuple(readings)
+
+
+def _learn_habit(inks: Sequence[BubbleInk]) -> _Habit:
+    marks = []
+    for ink in inks:
+        best = ink.inside.argmax()
+        if ink.inside[best] > _MIN_INK and ink.is_found[best]:
+            marks.append((ink.inside[best], ink.darkness[best], ink.outside[best]))
+    if len(marks) < _MIN_MARKS:
+        return _UNKNOWN_HABIT
+    inside, darkness, outside = np.median(marks, axis=0)
+    return _Habit(
+        min_inside=max(0.6 * inside, _MIN_INK),
+        max_inside=1.8 * inside,  # among crosses, a filled bubble usually cancels one
+        min_darkness=max(0.6 * darkness, _MIN_DARKNESS),
+        max_outside=outside + 2,
+    )
+
+
+def _is_clearly_marked(ink: BubbleInk, habit: _Habit) -> np.ndarray:
+    # Ticks and crosses overshoot the ring. Strokes that leave a filled bubble cross it out.
+    is_filled = ink.inside > 0.65 * ink.darkness
+    is_clear: np.ndarray = (
+        (ink.inside >= habit.min_inside)
+        & (ink.inside <= habit.max_inside)
+        & (ink.darkness >= habit.min_darkness)
+        & (ink.outside <= np.where(is_filled, 1, habit.max_outside))
+        & ~ink.is_struck
+    )
+    return is_clear
+
+
+def _is_clearly_empty(ink: BubbleInk, marked: np.ndarray, is_single: bool) -> np.ndarray:
+    trace = _TRACE + ink.noise / 2
+    max_outside = 0
+    if (
+        marked.any()
+    ):  # beside a mark, a much weaker trace is an erasure, and a short stroke is the mark's tail
+        trace = max(trace, (0.25 if is_single else 0.12) * ink.inside.max())
+        max_outside = 2
+    is_clear: np.ndarray = (ink.inside < trace) & (ink.rim < trace + _TRACE) & (ink.outside <= max_outside)
+    return is_clear
+
+
+def _may_have_slipped(groups: Sequence[BubbleGroup], inks: Sequence[BubbleInk]) -> bool:
+    """Return whether bent paper may have put rings where their neighbours should be.
+
+    In a grid, that shows only at its edge, as a missing row or column.
+    """
+    lost_rings = sum(int((~ink.is_found).sum()) for ink in inks)
+    return lost_rings >= max(min(len(group.centres) for group in groups), 2)

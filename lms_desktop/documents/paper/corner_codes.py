@@ -1,0 +1,145 @@
+"""Finds a page's corner codes in a scan, and from them the mapping from the printed page to the scan."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+import zxingcpp
+from PIL import Image, ImageFilter
+
+from lms_desktop.assessment.paper.layout import Box, PageCode, PrintedPage
+from lms_desktop.documents.paper.ink import measure_ink
+
+CORNERS: Final = 4
+_MIN_CONTRAST: Final = 0.35
+"""A fainter mirrored code is on the other side of the sheet."""
+_MAX_ERROR: Final = 0.12
+"""How far a code's corners may be from where the mapping puts them, as a share of its side."""
+
+
+class FoundCode(NamedTuple):
+    """A corner code in a scan.
+
+    Attributes:
+        outline: Shape (4, 2). Its corners as (x, y) in pixels, clockwise from the top left as printed.
+    """
+
+    page: PageCode
+    corner: int
+    outline: np.ndarray
+
+
+class PageLocation(NamedTuple):
+    """Where a page is in a scan.
+
+    Attributes:
+        homography: Shape (3, 3). Maps the layout's coordinates to pixels.
+        is_exact: At least three codes agree on it. Otherwise it can be millimetres out, or more in a photo.
+    """
+
+    homography: np.ndarray
+    is_exact: bool
+
+    def project(self, points: np.ndarray) -> np.ndarray:
+        """Map points of shape (n, 2) to pixels."""
+        return _project(self.homography, points)
+
+
+def find_codes(grey: Image.Image) -> list[FoundCode]:
+    """Return our codes in an "L" image. It is filtered and searched again while fewer than four are found."""
+    found: list[FoundCode] = []
+    for image, binarizer in _attempts(grey):
+        for code in _decode(image, binarizer, grey.width / image.width):
+            is_known = any(_is_same(code, other) for other in found)
+            if not is_known and not _shows_through(code, grey):
+                found.append(code)
+        if len(found) >= CORNERS:
+            break
+    return found
+
+
+def locate_page(codes: Sequence[FoundCode], page: PrintedPage) -> PageLocation:
+    """Fit a mapping to one to four codes of different corners of `page`."""
+    printed = np.concatenate([box_outline(page.corners[code.corner]) for code in codes])
+    scanned = np.concatenate([code.outline for code in codes])
+    if len(codes) < CORNERS - 1:
+        return PageLocation(_fit_similarity(printed, scanned, _is_mirrored(codes[0])), is_exact=False)
+    homography = _fit_homography(printed, scanned)
+    errors = np.linalg.norm(_project(np.linalg.inv(homography), scanned) - printed, axis=1)
+    return PageLocation(homography, bool(errors.max() < _MAX_ERROR * page.corners[0].width))
+
+
+def box_outline(box: Box) -> np.ndarray:
+    """Return the corners, clockwise from the top left, with shape (4, 2)."""
+    unit_square = np.array([(0, 0), (1, 0), (1, 1), (0, 1)], float)
+    return unit_square * (box.width, box.height) + (box.left, box.top)
+
+
+def _attempts(grey: Image.Image) -> Iterator[tuple[Image.Image, zxingcpp.Binarizer]]:
+    yield grey, zxingcpp.Binarizer.LocalAverage
+    smooth = grey.filter(ImageFilter.BoxBlur(1))  # for noise and dithering
+    yield smooth, zxingcpp.Binarizer.LocalAverage
+    window = max(grey.size) // 50 * 2 + 1
+    even = Image.fromarray(
+        (255 * (1 - measure_ink(grey, window))).clip(0, 255).astype(np.uint8)
+    )  # for shadows
+    yield even, zxingcpp.Binarizer.GlobalHistogram
+    larger = even.resize((grey.width * 3 // 2, grey.height * 3 // 2), Image.Resampling.BILINEAR)
+    yield larger.filter(ImageFilter.UnsharpMask(3, 200, 0)), zxingcpp.Binarizer.LocalAverage  # for blur
+
+
+def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> Iterator[FoundCode]:
+    barcodes = zxingcpp.read_barcodes(
+        image, zxingcpp.BarcodeFormat.QRCode, try_downscale=False, try_invert=False, binarizer=binarizer
+    )
+    for barcode in barcodes:
+        if parsed := PageCode.parse(barcode.text):
+            position = barcode.position
+            points = (position.top_left, position.top_right, position.bottom_right, position.bottom_left)
+            yield FoundCode(*parsed, scale * np.array([(point.x, point.y) for point in points], float))
+
+
+def _is_same(code: FoundCode, other: FoundCode) -> bool:
+    distance = np.linalg.norm(code.outline.mean(0) - other.outline.mean(0))
+    side = np.linalg.norm(code.outline[1] - code.outline[0])
+    return (code.page, code.corner) == (other.page, other.corner) and bool(distance < side)
+
+
+def _is_mirrored(code: FoundCode) -> bool:
+    return bool(np.linalg.det(code.outline[[1, 3]] - code.outline[0]) < 0)
+
+
+def _shows_through(code: FoundCode, grey: Image.Image) -> bool:
+    if not _is_mirrored(code):
+        return False
+    pixels = np.asarray(grey.crop((*code.outline.min(0), *code.outline.max(0))))
+    dark, light = np.percentile(pixels, (10, 90))
+    return bool(light - dark < _MIN_CONTRAST * light)
+
+
+def _fit_homography(source: np.ndarray, target: np.ndarray) -> np.ndarray:
+    """The direct linear transformation (Hartley and Zisserman, 2004, section 4.1), with the last entry 1."""
+    rows = []
+    for (x, y), (u, v) in zip(source, target, strict=True):
+        rows.append([x, y, 1, 0, 0, 0, -u * x, -u * y])
+        rows.append([0, 0, 0, x, y, 1, -v * x, -v * y])
+    solution = np.linalg.lstsq(np.array(rows), target.ravel())[0]
+    return np.append(solution, 1).reshape(3, 3)
+
+
+def _fit_similarity(source: np.ndarray, target: np.ndarray, is_mirrored: bool) -> np.ndarray:
+    """Fit a rotation, a scale and a translation, as a straight line through complex numbers."""
+    sign = -1 if is_mirrored else 1
+    factor, offset = np.polyfit(source @ (1, sign * 1j), target @ (1, 1j), 1)
+    return np.array(
+        [
+            [factor.real, -sign * factor.imag, offset.real],
+            [factor.imag, sign * factor.real, offset.imag],
+            [0, 0, 1],
+        ]
+    )
+
+
+def _project(homography: np.ndarray, points: np.ndarray) -> np.ndarray:
+    projected: np.ndarray = np.column_stack([points, np.ones(len(points))]) @ homography.T
+    return projected[:, :2] / projected[:, 2:]

@@ -1,0 +1,67 @@
+"""Crops, thumbnails and PDFs of scanned pages' JPEGs. Each function blocks, so call it in a thread.
+
+They share one limited subprocess, because starting one takes longer than a crop.
+"""
+
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import cache
+from typing import Final
+
+import msgspec
+
+from lms_desktop.assessment.paper.layout import Box, PrintedPage
+from lms_desktop.documents.paper.scan_messages import (
+    ComposeRequest,
+    CropRequest,
+    PageImage,
+    PageImageRequest,
+    ThumbnailRequest,
+)
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
+
+__all__ = ["PageImage", "compose_pdf", "crop_page", "make_thumbnail"]
+
+PAGE_IMAGE_LIMITS: Final = ResourceLimits(seconds=20.0, memory=1_000_000_000)
+
+_lock = threading.Lock()
+
+
+def compose_pdf(pages: Sequence[PageImage]) -> bytes:
+    """Return a PDF with one page for each JPEG, which is not encoded again.
+
+    Raises:
+        UserFacingError: An image is damaged, or there are none.
+    """
+    return _call(ComposeRequest(tuple(pages)))
+
+
+def crop_page(jpeg: bytes, box: Box, page: PrintedPage) -> bytes:
+    """Return a box of a straightened page as a JPEG. Raises `UserFacingError` if the image is damaged."""
+    return _call(CropRequest(jpeg, box, (page.width, page.height)))
+
+
+def make_thumbnail(jpeg: bytes) -> bytes:
+    """Return a JPEG like `ScannedPage.thumbnail`. Raises `UserFacingError` if the image is damaged."""
+    return _call(ThumbnailRequest(jpeg))
+
+
+@cache
+def _shared_process() -> LimitedProcess:
+    return LimitedProcess("readscan", PAGE_IMAGE_LIMITS)
+
+
+def _call(request: PageImageRequest) -> bytes:
+    result: bytes | None = None
+    with _lock:
+        if not (_shared_process().close.alive and _shared_process().is_alive):
+            _shared_process.cache_clear()
+        with suppress(ResourceLimitError, msgspec.DecodeError):
+            response = _shared_process().call(msgspec.msgpack.encode(request))
+            result = msgspec.msgpack.decode(response, type=bytes | None)
+    if result is None:
+        raise UserFacingError(_("A scanned page cannot be shown"), hint=_("It needs to be scanned again."))
+    return result

@@ -1,0 +1,88 @@
+"""The scan subprocess (`lms-desktop readscan`), which serves the requests in `scan_messages`.
+
+The response to a request that fails is None.
+"""
+
+import io
+import os
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from lms_desktop.assessment.paper.layout import PrintLayout
+from lms_desktop.documents.paper.jpeg_pages import crop_jpeg, jpegs_to_pdf, shrink_jpeg
+from lms_desktop.documents.paper.scan_messages import (
+    AppendScanRequest,
+    ComposeRequest,
+    CropRequest,
+    OpenScanRequest,
+    PageImageRequest,
+    ReadPageRequest,
+    ReadPageResult,
+    ScanProblem,
+    ScanRequest,
+    ThumbnailRequest,
+    UseLayoutsRequest,
+)
+from lms_desktop.system.pipe_server import serve_requests
+
+if TYPE_CHECKING:
+    from lms_desktop.documents.paper.scan_formats import ImageScan, PdfScan
+
+
+def main() -> int:
+    """Serve requests until the app disconnects."""
+    os.environ["OPENBLAS_NUM_THREADS"] = "1"  # its idle threads spin, and the matrices are small
+    serve_requests(ScanServer().respond)
+    return 0
+
+
+class ScanServer:
+    """Holds one file. It imports numpy and the decoders only when it opens that, since crops need neither."""
+
+    def __init__(self) -> None:
+        self._file = io.BytesIO()
+        self._scan: PdfScan | ImageScan | None = None
+        self._layouts: tuple[PrintLayout, ...] = ()
+
+    def respond(self, message: bytes) -> bytes:
+        """Return the encoded response to an encoded request."""
+        request = msgspec.msgpack.decode(message, type=ScanRequest | PageImageRequest)
+        try:
+            response = self._handle(request)
+        except Exception:  # a damaged file can make a decoder raise anything
+            response = None
+        return msgspec.msgpack.encode(response)
+
+    def _handle(self, request: ScanRequest | PageImageRequest) -> object:
+        match request:
+            case AppendScanRequest(data):
+                self._file.write(data)
+            case UseLayoutsRequest(layouts):
+                self._layouts = layouts
+            case OpenScanRequest():
+                return self._open()
+            case ReadPageRequest(index):
+                return self._read(index)
+            case ComposeRequest(pages):
+                return jpegs_to_pdf(pages)
+            case CropRequest(jpeg, box, size):
+                return crop_jpeg(jpeg, box, size)
+            case ThumbnailRequest(jpeg):
+                return shrink_jpeg(jpeg)
+        return None
+
+    def _open(self) -> int | ScanProblem:
+        from lms_desktop.documents.paper.scan_formats import open_scan
+
+        opened = open_scan(self._file.getvalue())
+        if isinstance(opened, str):
+            return opened
+        self._scan = opened
+        return opened.page_count
+
+    def _read(self, index: int) -> ReadPageResult:
+        from lms_desktop.documents.paper.page_reader import read_scanned_page
+
+        assert self._scan is not None
+        return read_scanned_page(self._scan, index, self._layouts)
