@@ -15,7 +15,7 @@ NO_IMAGE = RecordBlob(bytes(32), 1, bytes(32))
 _CORNER = Box(0, 0, 425, 425)
 
 
-def lay_out(prompts: Sequence[ItemPrompt]) -> PrintedPage:
+def lay_out(prompts: Sequence[ItemPrompt], first: int = 1) -> PrintedPage:
     """Give each field with options a row of bubbles, and the other fields of a question one box."""
     groups: list[BubbleGroup] = []
     areas: list[WrittenArea] = []
@@ -23,7 +23,7 @@ def lay_out(prompts: Sequence[ItemPrompt]) -> PrintedPage:
     def next_row() -> Box:
         return Box(500, 600 + ROW_HEIGHT * (len(groups) + len(areas)), 3_000, ROW_HEIGHT)
 
-    for number, prompt in enumerate(prompts, 1):
+    for number, prompt in enumerate((prompt for prompt in prompts if prompt.fields), first):
         for index, field in enumerate(prompt.fields):
             if options := tuple(option for option, _text in field.displayed_options):
                 crop = next_row()
@@ -40,7 +40,8 @@ def scanned_page(
     prompts: Sequence[ItemPrompt],
     marked: Mapping[str, str],
     unclear: Collection[str] = (),
-    image: RecordBlob = NO_IMAGE,
+    *,
+    first: int = 1,
 ) -> ScriptPage:
     """Return a page with these questions.
 
@@ -48,8 +49,9 @@ def scanned_page(
         page: Its ID.
         marked: By kind of question, the texts of the marked options, separated by spaces.
         unclear: The kinds of question whose marks need review.
+        first: The number of its first question.
     """
-    printed = lay_out(prompts)
+    printed = lay_out(prompts, first)
     by_item = {prompt.item: prompt for prompt in prompts}
     readings = []
     for group in printed.bubbles:
@@ -61,4 +63,4 @@ def scanned_page(
         )
         readings.append(BubbleReading(positions, prompt.kind in unclear))
     reading = PageReading(PageCode("0" * 10, 1, 1), is_straightened=True, bubbles=tuple(readings))
-    return ScriptPage(page, image, reading, printed=printed)
+    return ScriptPage(page, NO_IMAGE, reading, printed=printed)

@@ -8,12 +8,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
+from itertools import accumulate, chain
 from typing import Annotated, NamedTuple, Protocol
 
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.assessment.paper.layout import Box, BubbleGroup, PrintedPage
+from lms_desktop.assessment.paper.layout import Box, BubbleGroup, PrintedPage, WrittenArea
 from lms_desktop.assessment.paper.readings import BubbleReading, PageReading
 from lms_desktop.assessment.prompts import PARTS, ItemPrompt, Response
 from lms_desktop.wire import Count, Number, Record
@@ -77,8 +78,6 @@ class BubbleDecision(Record):
         options: `BubbleGroup.options`.
         chosen: Option IDs, ascending.
     """
-
-    SINCE = 2
 
     item: Count
     field: Count
@@ -149,7 +148,7 @@ class _ScannedGroup(NamedTuple):
 def read_answers(
     prompts: Sequence[ItemPrompt], pages: Sequence[AnswerPage], decisions: Iterable[BubbleDecision] = ()
 ) -> tuple[PaperAnswer, ...]:
-    """Return one answer for each prompt, in order.
+    """Return one answer for each prompt, in printed order.
 
     Args:
         prompts: `QuizContent.draw` of the script's seed.
@@ -169,13 +168,28 @@ def read_answers(
             written[area.item].append(_region(page, area.crop))
     decided = {(decision.item, decision.field): decision for decision in decisions}
     answers = []
-    number = 0
-    for prompt in prompts:
-        number += bool(prompt.fields)
+    for number, prompt in _printed_order(prompts, pages):
         keys = [(prompt.item, index) for index in range(len(prompt.fields))]
         bubbles = tuple(_read_field(scanned[key], decided.get(key)) for key in keys if key in scanned)
         answers.append(_answer(number, prompt, bubbles, tuple(written[prompt.item])))
     return tuple(answers)
+
+
+def _printed_order(
+    prompts: Sequence[ItemPrompt], pages: Sequence[AnswerPage]
+) -> list[tuple[int, ItemPrompt]]:
+    """Number the prompts. The pages take precedence, because shuffling can be switched after printing."""
+    printed = {
+        part.item: part.question
+        for page in pages
+        if page.printed
+        for part in chain[BubbleGroup | WrittenArea](page.printed.bubbles, page.printed.written)
+    }
+    counts = accumulate(int(bool(prompt.fields)) for prompt in prompts)
+    numbered = [
+        (printed.get(prompt.item, count), prompt) for count, prompt in zip(counts, prompts, strict=True)
+    ]
+    return sorted(numbered, key=lambda entry: (entry[0], not entry[1].fields))
 
 
 def _check_questions(prompts: Sequence[ItemPrompt], pages: Sequence[AnswerPage]) -> None:

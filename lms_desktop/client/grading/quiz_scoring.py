@@ -1,6 +1,6 @@
-"""Turns submitted quiz attempts into draft grades, in a staff member's app.
+"""Turns submitted quiz attempts and confirmed scripts into draft grades, in a staff member's app.
 
-Scores are derived from the signed answers, the current key and the graders' marks, so scoring can be
+Scores are derived from the responses, the current key and the graders' marks, so scoring can be
 interrupted and repeated. A grade holds the score as its only criterion: points that a grader adds by hand
 are then an adjustment, which survives regrading.
 
@@ -30,6 +30,7 @@ from lms_desktop.assessment.attempt_scores import (
 from lms_desktop.assessment.grading_scheme import LatePolicy
 from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
 from lms_desktop.assessment.items import ItemReview
+from lms_desktop.assessment.paper.responses import BubbleDecision
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings
 from lms_desktop.assessment.rubrics import (
@@ -57,27 +58,38 @@ from lms_desktop.client.grading.grades import (
     load_grading_list,
     update_grade_drafts,
 )
+from lms_desktop.client.grading.response_sources import (
+    AttemptSource,
+    QuizScripts,
+    ResponseSource,
+    ScriptAnswerStore,
+    ScriptSource,
+    UnscoredReason,
+)
 from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.client.grading.saved_scores import SavedScore, ScoreCheck, find_saved_scores, saved_attempts
+from lms_desktop.client.grading.saved_scores import (
+    SavedScore,
+    ScoreCheck,
+    StoredResults,
+    find_saved_scores,
+    find_saved_script_score,
+    saved_attempts,
+)
 from lms_desktop.client.quizzes.collecting import (
     AttemptHistory,
-    AttemptVersion,
     collect_attempts,
     load_attempt_histories,
 )
 from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_staff_questions
-from lms_desktop.client.quizzes.review import encode_review, read_review, review_record
+from lms_desktop.client.quizzes.review import encode_script_review, read_review, review_record
 from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime, count_late_days
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
-from lms_desktop.trust.primitives import domain_tag, keyed_hash
-from lms_desktop.wire import encode
 
 _CRITERION: Final = 1
-_MARK_TAG: Final = domain_tag("quiz-mark")
 _MAX_SINGLE_READS: Final = 8
 _BATCH_STUDENTS: Final = 100
 _BATCH_BYTES: Final = 4_000_000
@@ -86,7 +98,7 @@ _MarkAddress = tuple[int, int, int]
 
 @dataclass(frozen=True, slots=True)
 class ScoredAttempt:
-    """One version of an attempt, with its questions in the order that the student saw.
+    """A script or one version of an attempt, with its questions in the order that the student saw.
 
     Attributes:
         rivals: The other attempts that could count under another due date or late policy.
@@ -94,8 +106,7 @@ class ScoredAttempt:
         kept_total: The saved total, if the saved points of its responses are not known.
     """
 
-    history: AttemptHistory
-    version: AttemptVersion
+    source: ResponseSource
     responses: tuple[ScoredResponse, ...]
     rivals: AttemptScores = ()
     is_kept: bool = False
@@ -104,7 +115,7 @@ class ScoredAttempt:
     @property
     def score(self) -> AttemptScore:
         """The total, with the time that decides its late deduction."""
-        return AttemptScore(self.history.penalty_time(self.version), self.total)
+        return AttemptScore(self.source.penalty_time, self.total)
 
     @property
     def total(self) -> int | None:
@@ -137,8 +148,9 @@ class QuizResults:
 
     Attributes:
         histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
+        scripts: Those of a quiz on paper, which has no `histories`.
         marks: By (student, item, slot).
-        kept: The saved scores that this build does not reproduce, by `AttemptHistory.first_attempt`.
+        kept: The saved scores that this build does not reproduce, by the `id` of their source.
     """
 
     quiz: QuizRow
@@ -148,82 +160,99 @@ class QuizResults:
     histories: Mapping[int, list[AttemptHistory]]
     marks: Mapping[_MarkAddress, ResponseMark]
     late: LatePolicy
+    scripts: QuizScripts = field(default_factory=QuizScripts, kw_only=True)
     granted: Mapping[tuple[int, int], GrantedTime] = field(default_factory=dict, kw_only=True)
     kept: Mapping[int, SavedScore] = field(default_factory=dict, kw_only=True)
-    _scored: dict[tuple[Response, int, ResponseMark], ScoredResponse] = field(
+    _scored: dict[tuple[Response, int, ResponseMark, bool], ScoredResponse] = field(
         default_factory=dict, init=False, compare=False
     )
 
-    def mark(self, version: AttemptVersion, response: Response) -> ResponseMark:
-        """Return a response's mark, which is empty if no grader has set one."""
-        return self.marks.get(_mark_address(version, response), ResponseMark())
+    @property
+    def students(self) -> Collection[int]:
+        """Those who have submitted an attempt, or have a script that can be scored."""
+        return self.scripts.sources.keys() if self.quiz.is_on_paper else self.histories.keys()
 
-    def score(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
-        """Score one version of an attempt, keeping any saved points that this build would not give."""
-        attempt = self._compute(history, version)
-        saved = self.kept.get(history.first_attempt)
+    def sources(self, student: int) -> list[ResponseSource]:
+        """Return a student's script, or the submitted versions of their readable attempts, oldest first."""
+        if script := self.scripts.sources.get(student):
+            return [script]
+        histories = self.histories.get(student, ())
+        return [AttemptSource(history, history.submitted) for history in histories if history.submitted]
+
+    def has_unreadable_attempt(self, student: int) -> bool:
+        """Return whether `sources` leaves out an attempt that a student submitted."""
+        return any(history.submitted is None for history in self.histories.get(student, ()))
+
+    def mark(self, source: ResponseSource, response: Response) -> ResponseMark:
+        """Return a response's mark, which is empty if no grader has set one."""
+        return self.marks.get(_mark_address(source, response), ResponseMark())
+
+    def earlier_mark(self, source: ResponseSource, response: Response) -> ResponseMark | None:
+        """Return the latest mark for the same question if this response has none, as after a rescan."""
+        address = _mark_address(source, response)
+        if address in self.marks:
+            return None
+        return next(
+            (mark for other, mark in reversed([*self.marks.items()]) if other[:2] == address[:2]), None
+        )
+
+    def score(self, source: ResponseSource) -> ScoredAttempt:
+        """Score a source, keeping any saved points that this build would not give."""
+        attempt = self._compute(source)
+        saved = self.kept.get(source.id)
         return attempt if saved is None else self._restore(attempt, saved)
 
     def _restore(self, attempt: ScoredAttempt, saved: SavedScore) -> ScoredAttempt:
-        submission = attempt.version.submission
-        is_saved_version = submission is not None and submission.submission == saved.submission
-        if is_saved_version and saved.total not in (None, attempt.total):
+        if attempt.source.submission == saved.submission and saved.total not in (None, attempt.total):
             return replace(attempt, is_kept=True, kept_total=saved.total)
         responses = tuple(
-            saved.restore(scored) if self.mark(attempt.version, scored.response).points is None else scored
+            saved.restore(scored) if self.mark(attempt.source, scored.response).points is None else scored
             for scored in attempt.responses
         )
         return replace(attempt, responses=responses, is_kept=responses != attempt.responses)
 
     def differing(self, student: int, saved: Mapping[int, SavedScore]) -> dict[int, SavedScore]:
         """Return those of a student's saved scores that this build does not reproduce."""
-        differing = {}
-        for history in self.histories[student]:
-            score = saved.get(history.first_attempt)
-            if score is None or history.submitted is None:
-                continue
-            if self._restore(self._compute(history, history.submitted), score).is_kept:
-                differing[history.first_attempt] = score
-        return differing
+        return {
+            source.id: saved[source.id]
+            for source in self.sources(student)
+            if source.id in saved and self._restore(self._compute(source), saved[source.id]).is_kept
+        }
 
     def kept_attempts(self, rows: Iterable[GradingRow]) -> list[ScoredAttempt]:
         """Return these students' attempts that would score differently now."""
-        attempts = (
-            self.score(history, history.submitted)
-            for row in rows
-            for history in self.histories.get(row.student, ())
-            if history.submitted and history.first_attempt in self.kept
-        )
+        sources = (source for row in rows for source in self.sources(row.student))
+        attempts = (self.score(source) for source in sources if source.id in self.kept)
         return [attempt for attempt in attempts if attempt.is_kept]
 
     @property
     def active_rows(self) -> list[GradingRow]:
         """The students whose attempts a preview covers."""
-        return [row for row in self.grading_list.rows if row.has_submitted and not row.is_inactive]
+        return [row for row in self.grading_list.rows if row.student in self.students and not row.is_inactive]
 
-    def _compute(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
-        given = {response.item: response for response in version.save.answers.responses}
+    def _compute(self, source: ResponseSource) -> ScoredAttempt:
         scored = []
-        for prompt in history.prompts(self.question_set):
-            response = given.get(prompt.item, Response(prompt.item))
-            item = self.key.items[prompt.item]
-            mark = self.mark(version, response)
-            known = self._scored.get((response, prompt.points, mark))  # Many students give the same answer.
-            if known is None:
-                known = score_response(
-                    item, prompt, response, mark, is_withdrawn=prompt.item in self.quiz.withdrawn
+        for prompt, response, origin in source.responses(self.question_set):
+            mark = self.mark(source, response)
+            is_known = origin is None or origin.is_known
+            inputs = response, prompt.points, mark, is_known
+            same = self._scored.get(inputs)  # Many students give the same answer.
+            if same is None:
+                item = self.key.items[prompt.item]
+                is_withdrawn = prompt.item in self.quiz.withdrawn
+                same = score_response(
+                    item, prompt, response, mark, is_withdrawn=is_withdrawn, is_known=is_known
                 )
-                self._scored[response, prompt.points, mark] = known
+                self._scored[inputs] = same
             scored.append(
-                ScoredResponse(prompt, response, known.result, known.is_manual, known.review_reason)
+                ScoredResponse(prompt, response, same.result, same.is_manual, same.review_reason, origin)
             )
-        return ScoredAttempt(history, version, tuple(scored))
+        return ScoredAttempt(source, tuple(scored))
 
     def counted(self, student: int) -> ScoredAttempt | None:
         """Return the attempt that gives a student's grade, or None if they have none or one is unreadable."""
-        histories = self.histories.get(student, [])
-        attempts = [self.score(history, history.submitted) for history in histories if history.submitted]
-        if not attempts or len(attempts) < len(histories):
+        attempts = [self.score(source) for source in self.sources(student)]
+        if not attempts or self.has_unreadable_attempt(student):
             return None
         if len(attempts) == 1:
             return attempts[0]
@@ -250,25 +279,19 @@ class QuizResults:
 
     def all_counted(self) -> dict[int, ScoredAttempt]:
         """Return each student's counted attempt."""
-        return {student: attempt for student in self.histories if (attempt := self.counted(student))}
+        return {student: attempt for student in self.students if (attempt := self.counted(student))}
 
     def analyse(self) -> dict[int, ItemStatistics]:
         """Analyse first attempts, because later ones are not independent of them."""
         first = [histories[0] for histories in self.histories.values() if histories]
-        return analyse_items(
-            [self.score(history, history.submitted).responses for history in first if history.submitted]
-        )
+        sources: list[ResponseSource] = [*self.scripts.sources.values()]
+        sources += (AttemptSource(history, history.submitted) for history in first if history.submitted)
+        return analyse_items([self.score(source).responses for source in sources])
 
     def encode_review(self, attempt: ScoredAttempt) -> bytes:
         """Return the plaintext of the `QuizReview` that shows an attempt to its student."""
-        history = attempt.history
-        return encode_review(
-            self.key,
-            history.row.attempt,
-            history.number,
-            attempt.reviewed_responses,
-            show_answers=self.quiz.shows_answers(history.row.student),
-        )
+        show_answers = self.quiz.shows_answers(attempt.source.student)
+        return attempt.source.encode_review(self.key, attempt.reviewed_responses, show_answers=show_answers)
 
     def regraded(self) -> Self:
         """Return the results after `QuizScorer.accept_new_scores`."""
@@ -288,23 +311,27 @@ class QuizResults:
         return replace(self, quiz=structs.replace(self.quiz, withdrawn=tuple(items)))
 
 
-def _mark_address(version: AttemptVersion, response: Response) -> _MarkAddress:
-    """A mark follows its response into other versions of the attempt, and never applies to another text."""
-    slot = int.from_bytes(keyed_hash(version.save.key, _MARK_TAG, encode(response))[:6])
-    return version.save.value.author, response.item, slot
+def _mark_address(source: ResponseSource, response: Response) -> _MarkAddress:
+    return source.student, response.item, source.mark_slot(response)
 
 
 def _grade_with(row: GradingRow, attempts: AttemptScores, grader: int) -> GradeContent:
+    """Without `attempts`, the grade loses its score and the adjustment to it, but keeps its feedback."""
     grade = row.latest_grade or GradeContent()
-    if row.has_stale_zero:  # it must not become the score of an attempt that awaits review
+    is_zero_for_absence = row.is_on_paper and grade.points == 0 and not saved_attempts(row)
+    if row.has_stale_zero or is_zero_for_absence:  # it must not become the score of work that awaits review
         grade = structs.replace(grade, points=None)
     criterion = Criterion(
         _CRITERION, _("Quiz questions"), CriterionKind.POINTS, row.scale.unapply(row.points)
     )
-    scores = set_score(grade.scores, _CRITERION, grader, RubricSelection((), attempts[0].points))
+    selection = RubricSelection((), attempts[0].points) if attempts else None
+    scores = set_score(grade.scores, _CRITERION, grader, selection)
     grade = rescore_grade(grade, row.points, Rubric((criterion,), row.scale), scores)
     assert grade.rubric is not None
-    return structs.replace(grade, rubric=structs.replace(grade.rubric, attempts=attempts))
+    adjustment = grade.rubric.adjustment if attempts else 0
+    return structs.replace(
+        grade, rubric=structs.replace(grade.rubric, attempts=attempts, adjustment=adjustment)
+    )
 
 
 def _has_scores(row: GradingRow, attempts: AttemptScores) -> bool:
@@ -343,6 +370,7 @@ class QuizScorer:
         self._checked_students: set[int] = set()
         self._sent_forks: set[bytes] = set()
         self._queued_marks: dict[_MarkAddress, tuple[int, ResponseMark]] = {}
+        self._scripts = ScriptAnswerStore(session)
         self._load_lock = asyncio.Lock()
         self._score_lock = session.grade_locks[assignment, 0]  # shared by all scorers of this quiz
 
@@ -374,6 +402,10 @@ class QuizScorer:
                 students=self._students,
             )
             histories = await self._load_histories(quiz, grading_list, None if reread else last)
+            scripts = QuizScripts()
+            if quiz.is_on_paper:
+                students = {row.student for row in grading_list.rows}
+                scripts = await self._scripts.load(quiz, question_set, students)
             results = QuizResults(
                 quiz,
                 question_set,
@@ -382,6 +414,7 @@ class QuizScorer:
                 histories,
                 await self._load_marks(quiz),
                 (await load_scheme(session, quiz.course)).late,
+                scripts=scripts,
                 granted=await load_granted_time(session, [quiz.assignment], histories.keys()),
             )
             kept = await self._load_kept_scores(results, versions)
@@ -394,7 +427,7 @@ class QuizScorer:
         kept: dict[int, SavedScore] = {}
         unchecked = []
         for row in results.grading_list.rows:
-            if not row.has_submitted or not saved_attempts(row):
+            if row.student not in results.students or not saved_attempts(row):
                 continue
             check: ScoreCheck | None = self._session.score_checks.get((self._assignment, row.student))
             if check is None or not check.applies_to(row):
@@ -426,8 +459,7 @@ class QuizScorer:
         saved = await asyncio.to_thread(_recompute_saved_scores, results, rows, reviews)
         incomplete = set()
         for row in rows:
-            histories = results.histories[row.student]
-            if any(history.error for history in histories):
+            if results.has_unreadable_attempt(row.student):
                 incomplete.add(row.student)
             if row.student in saved:
                 continue
@@ -441,9 +473,9 @@ class QuizScorer:
                 review = None
                 incomplete.add(row.student)
             if review is None:
-                saved[row.student] = find_saved_scores(row, histories, None, ())
+                saved[row.student] = _find_saved(results, row, None, None)
             else:
-                saved[row.student] = find_saved_scores(row, histories, review.attempt, review.results)
+                saved[row.student] = _find_saved(results, row, review.attempt, review.responses)
         return saved, incomplete
 
     async def _load_reviews(self, quiz: QuizRow, student: int | None = None) -> dict[int, QuizReview]:
@@ -465,8 +497,7 @@ class QuizScorer:
         """Let the next `score` replace the saved scores that `previewed` kept. Show staff a preview first."""
         async with self._load_lock:
             for row in previewed.active_rows:
-                histories = previewed.histories[row.student]
-                if any(history.first_attempt in previewed.kept for history in histories):
+                if any(source.id in previewed.kept for source in previewed.sources(row.student)):
                     self._remember(row.student, ScoreCheck(saved_attempts(row), inputs=None))
 
     async def _load_histories(
@@ -501,11 +532,11 @@ class QuizScorer:
 
     async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
         """Queue a mark. The next `score` includes it in the grade."""
-        student, item, slot = _mark_address(attempt.version, response)
+        student, item, slot = _mark_address(attempt.source, response)
         sent = await save_record(
             self._session,
             QuizMark(item, mark),
-            course=attempt.history.row.course,
+            course=(await self._quiz()).course,
             assignment=self._assignment,
             student=student,
             slot=slot,
@@ -513,6 +544,13 @@ class QuizScorer:
         )
         self._queued_marks[student, item, slot] = sent.record_id, mark
         return sent
+
+    async def save_decision(self, student: int, decision: BubbleDecision) -> WriteResult:
+        """Queue a decision about the bubbles in a script. The next `score` includes it in the grade."""
+        return await self._scripts.save_decision(await self._quiz(), student, decision)
+
+    async def _quiz(self) -> QuizRow:
+        return self._results.quiz if self._results else await load_quiz(self._session, self._assignment)
 
     async def score(
         self, on_progress: Callable[[int, int], None] = lambda done, total: None, *, reread: bool = False
@@ -526,14 +564,14 @@ class QuizScorer:
             session = self._session
             results = await self.load(reread=reread)
             quiz = results.quiz
-            rows = [row for row in results.grading_list.rows if row.has_submitted]
+            rows = [row for row in results.grading_list.rows if row.has_submitted or quiz.is_on_paper]
             is_archived = results.grading_list.row.archived or results.grading_list.course.archived
             if quiz.settings.practice or is_archived or not rows:
                 return True
             if not (await session.status()).quorum:
                 return False
             await self._commit_forks(
-                quiz, [history for row in rows for history in results.histories[row.student]]
+                quiz, [history for row in rows for history in results.histories.get(row.student, ())]
             )
             digests = {student: review.digest for student, review in (await self._load_reviews(quiz)).items()}
             # A colleague may just have returned an attempt. Its review must not get the key back.
@@ -544,6 +582,15 @@ class QuizScorer:
                 if not await self._store(results, changed, digests):
                     return False
             return True
+
+    async def finish(self, on_progress: Callable[[int, int], None] = lambda done, total: None) -> None:
+        """Bring every draft up to date before a release. Raises `NodeRequestError` without a quorum."""
+        if not await self.score(on_progress, reread=True):
+            raise NodeRequestError(
+                "no_quorum",
+                _("Not enough computers are online to score the quiz."),
+                hint=_("Try again when they are back."),
+            )
 
     async def _commit_forks(self, quiz: QuizRow, histories: list[AttemptHistory]) -> None:
         """Try each fork once. One that is rejected, for example by a quota, must not hold back the class."""
@@ -575,7 +622,9 @@ class QuizScorer:
             score = scores[row.student]
             if row.submission != score.submission or row.decryption_error:
                 return None
-            if not score.is_kept:
+            if not (score.attempts or saved_attempts(row)):
+                return None
+            if score.attempts and not score.is_kept:
                 updated[row.student] = score.attempts
             return _grade_with(row, score.attempts, session.person.number)
 
@@ -592,12 +641,21 @@ def _hash_inputs(results: QuizResults, key_versions: Sequence[int]) -> dict[int,
     for (student, item, slot), mark in results.marks.items():
         marks.setdefault(student, set()).add((item, slot, mark))
     key = tuple(key_versions), frozenset(results.quiz.withdrawn)
-    return {
-        student: hash(
-            (key, frozenset(marks.get(student, ())), *(history.row.submission for history in histories))
-        )
+    answers: dict[int, object] = {
+        student: tuple(history.row.submission for history in histories)
         for student, histories in results.histories.items()
     }
+    for student, source in results.scripts.sources.items():
+        answers[student] = source.script, frozenset(source.decisions)
+    return {student: hash((key, frozenset(marks.get(student, ())), answers[student])) for student in answers}
+
+
+def _find_saved(
+    results: QuizResults, row: GradingRow, reviewed: int | None, stored: StoredResults | None
+) -> dict[int, SavedScore]:
+    if results.quiz.is_on_paper:
+        return find_saved_script_score(row, stored)
+    return find_saved_scores(row, results.histories[row.student], reviewed, stored or ())
 
 
 def _recompute_saved_scores(
@@ -609,9 +667,10 @@ def _recompute_saved_scores(
         attempt = results.counted(row.student)
         review = reviews.get(row.student)
         if attempt and review and hashlib.sha256(results.encode_review(attempt)).digest() == review.digest:
-            pairs = ((scored.response, scored.result) for scored in attempt.responses)
-            histories = results.histories[row.student]
-            saved[row.student] = find_saved_scores(row, histories, attempt.history.row.attempt, pairs)
+            source = attempt.source
+            reviewed = None if isinstance(source, ScriptSource) else source.history.row.attempt
+            stored = [(scored.response, scored.origin, scored.result) for scored in attempt.responses]
+            saved[row.student] = _find_saved(results, row, reviewed, stored)
     return saved
 
 
@@ -632,18 +691,36 @@ def _next_batch(
         row = remaining.popleft()
         if row.decryption_error:
             continue  # Its saved scores are unknown, and a new review would replace them.
-        attempt = results.counted(row.student)
-        if attempt is None or (attempt.total is None and row.saved_grade is None):
-            continue  # Without a draft, it stays in the queue of work to grade.
-        attempts = (attempt.score, *attempt.rivals)
-        kept = results.kept_attempts([row])
-        reviewed = attempt
-        if attempt.total is None:  # A kept attempt may count again, and only its review has its points.
-            reviewed = next((other for other in kept if other.kept_total is None), attempt)
-        review = results.encode_review(reviewed)
-        digest = hashlib.sha256(review).digest()
-        if digest != digests.get(row.student) or not _has_scores(row, attempts):
-            stored = tuple(scored.result for scored in reviewed.responses)
-            batch[row.student] = _NewScore(row.submission, attempts, review, digest, stored, bool(kept))
-            size += len(review)
+        find_score = _new_score if row.student in results.students else _cleared_score
+        if score := find_score(results, row, digests.get(row.student)):
+            batch[row.student] = score
+            size += len(score.review)
     return batch
+
+
+def _new_score(results: QuizResults, row: GradingRow, stored_digest: bytes | None) -> _NewScore | None:
+    attempt = results.counted(row.student)
+    if attempt is None or (attempt.total is None and row.saved_grade is None):
+        return None  # Without a draft, it stays in the queue of work to grade.
+    attempts = (attempt.score, *attempt.rivals)
+    kept = results.kept_attempts([row])
+    reviewed = attempt
+    if attempt.total is None:  # A kept attempt may count again, and only its review has its points.
+        reviewed = next((other for other in kept if other.kept_total is None), attempt)
+    review = results.encode_review(reviewed)
+    digest = hashlib.sha256(review).digest()
+    if digest == stored_digest and _has_scores(row, attempts):
+        return None
+    stored = tuple(scored.result for scored in reviewed.responses)
+    return _NewScore(row.submission, attempts, review, digest, stored, bool(kept))
+
+
+def _cleared_score(results: QuizResults, row: GradingRow, stored_digest: bytes | None) -> _NewScore | None:
+    """Remove the score and the review of a script that is gone. They may have been another student's."""
+    if results.scripts.unscored.get(row.student) is UnscoredReason.LOCKED:
+        return None
+    review = encode_script_review(results.key, (), (), show_answers=False)
+    digest = hashlib.sha256(review).digest()
+    if stored_digest in (None, digest) and not saved_attempts(row):
+        return None
+    return _NewScore(None, (), review, digest, (), is_kept=False)

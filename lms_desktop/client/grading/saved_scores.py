@@ -8,29 +8,33 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseResult, ScoredResponse
 from lms_desktop.assessment.items import ItemReview
+from lms_desktop.assessment.paper.responses import AnswerOrigin
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.rubrics import AttemptScores
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.quizzes.collecting import AttemptHistory
 
+StoredResults = Iterable[tuple[Response, AnswerOrigin | None, ResponseResult]]
+
 
 @dataclass(frozen=True, slots=True)
 class SavedScore:
-    """What was saved for one attempt.
+    """What was saved for one attempt or script.
 
     Attributes:
         reviews: The result of each response that had points. They are stored only for the counted attempt.
+            On paper, the same response with another origin is another answer.
         total: Hundredths, or None if a response was ungraded. It applies only if there are no `reviews`.
         submission: The version that `total` is for.
     """
 
-    reviews: Mapping[Response, ItemReview]
+    reviews: Mapping[tuple[Response, AnswerOrigin | None], ItemReview]
     total: int | None = None
     submission: int | None = None
 
     def restore(self, scored: ScoredResponse) -> ScoredResponse:
         """Return a response with its saved points, if it has any."""
-        saved = self.reviews.get(scored.response)
+        saved = self.reviews.get((scored.response, scored.origin))
         review = scored.result.review
         if saved is None or saved.points == review.points:
             return scored
@@ -45,7 +49,7 @@ class ScoreCheck:
     Attributes:
         scores: The attempts in the grade that was compared.
         inputs: A hash of the key, marks and answers at the time, or None if staff accepted new scores.
-        kept: The saved scores that differ, by `AttemptHistory.first_attempt`.
+        kept: The saved scores that differ, by the `id` of their source.
         grade: The ID of that grade, if any differ.
     """
 
@@ -69,7 +73,7 @@ def find_saved_scores(
     row: GradingRow,
     histories: Sequence[AttemptHistory],
     reviewed: int | None,
-    results: Iterable[tuple[Response, ResponseResult]],
+    results: StoredResults,
 ) -> dict[int, SavedScore]:
     """Return a student's saved scores by `AttemptHistory.first_attempt`.
 
@@ -81,11 +85,27 @@ def find_saved_scores(
         history.first_attempt: SavedScore({}, total, history.row.submission)
         for history, total in _match_totals(saved_attempts(row), scored, reviewed)
     }
-    reviews = {response: result.review for response, result in results if result.review.points is not None}
+    reviews = _reviews_with_points(results)
     for history in histories:
         if reviews and any(part.row.attempt == reviewed for part in (*history.replaced, history)):
             saved[history.first_attempt] = SavedScore(reviews)
     return saved
+
+
+def find_saved_script_score(row: GradingRow, results: StoredResults | None) -> dict[int, SavedScore]:
+    """Like `find_saved_scores`, for a script. `results` is None if the stored ones cannot be read."""
+    if results is None:
+        return {row.student: SavedScore({}, saved_attempts(row)[0].points)}
+    return {row.student: SavedScore(_reviews_with_points(results))}
+
+
+def _reviews_with_points(results: StoredResults) -> dict[tuple[Response, AnswerOrigin | None], ItemReview]:
+    """A question on a missing page is left out, because it looks the same in another script."""
+    return {
+        (response, origin): result.review
+        for response, origin, result in results
+        if result.review.points is not None and (origin is None or origin.pages)
+    }
 
 
 def _was_scored(row: GradingRow, history: AttemptHistory) -> bool:

@@ -49,6 +49,12 @@ class _ReviewContent(Record):
     results: Annotated[tuple[tuple[Response, ResponseResult], ...], Meta(max_length=MAX_QUESTIONS)]
     script: Annotated[_ScriptReview | None, Since(2)] = None
 
+    @property
+    def responses(self) -> list[tuple[Response, AnswerOrigin | None, ResponseResult]]:
+        """Each result with what identifies its answer."""
+        origins = {prompt.item: origin for prompt, origin in self.script.questions} if self.script else {}
+        return [(response, origins.get(response.item), result) for response, result in self.results]
+
 
 @dataclass(frozen=True, slots=True)
 class ReviewedAttempt:
@@ -137,7 +143,7 @@ async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
     record = await load_record(
         session, QuizReview, course=quiz.course, assignment=quiz.assignment, student=student
     )
-    content = record and await read_review(session, record.content)
+    content = None if record is None else await read_review(session, record.content)
     if content is None or not content.results:
         raise InvalidInputError(
             _("Your results are not available yet."),

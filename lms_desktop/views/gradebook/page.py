@@ -453,6 +453,7 @@ class GradebookPage(Page, ViewStateMixin):
         await dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
 
     async def _release_column(self) -> None:
+        from lms_desktop.client.grading.quiz_scoring import QuizScorer
         from lms_desktop.views.grade_changes.release_dialogs import (
             ReleaseDialog,  # not needed for the first screen
         )
@@ -467,6 +468,8 @@ class GradebookPage(Page, ViewStateMixin):
             await dialogs.confirm_release_column(self, self.context, self._course, item)
             return
         former = [line.student for line in self.table.rows.rows if line.former]
+        if item.assignment.quiz is not None and item.assignment.content.is_on_paper:
+            await QuizScorer(self.session, item.assignment.assignment, tuple(former)).finish()
         preview = await preview_release(self.session, assignment=item.assignment.assignment, former=former)
         released = {
             line.row.student

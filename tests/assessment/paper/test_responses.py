@@ -94,7 +94,7 @@ def test_two_marks_for_one_answer_are_unclear() -> None:
 
 
 def test_a_question_on_a_missing_page_has_no_score() -> None:
-    answer = answer_to(CHOICE, [scanned_page(1, PROMPTS[1:], {})])
+    answer = answer_to(CHOICE, [scanned_page(1, PROMPTS[1:], {}, first=2)])
     assert answer.origin.states == (AnswerState.MISSING,)
     assert score(answer).points is None
 
@@ -127,6 +127,14 @@ def test_a_rescan_neither_inherits_nor_silently_overrules_a_decision(
     decision = decide(scanned_page(1, PROMPTS, {CHOICE: "Venus"}), "Mercury")
     rescan = scanned_page(2, PROMPTS, {CHOICE: marked}, unclear)
     assert answer_to(CHOICE, [rescan], decision).origin.states == (state,)
+
+
+def test_questions_keep_their_printed_numbers_if_shuffling_is_switched_later() -> None:
+    printed = PROMPTS[:3][::-1]
+    answers = read_answers(PROMPTS[:3], [scanned_page(1, printed, {})])
+    assert [(answer.number, answer.prompt.item) for answer in answers] == [
+        (number, prompt.item) for number, prompt in enumerate(printed, 1)
+    ]
 
 
 def test_a_page_with_other_questions_is_refused() -> None:

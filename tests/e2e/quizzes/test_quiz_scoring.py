@@ -11,7 +11,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import quiz_scoring
+from lms_desktop.client.grading import response_sources
 from lms_desktop.client.grading.grades import preview_release, release_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -96,7 +96,7 @@ def test_results_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
 def test_a_mark_never_applies_to_another_question(
     classroom: Classroom, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(quiz_scoring, "keyed_hash", lambda *_parts: bytes(32))
+    monkeypatch.setattr(response_sources, "keyed_hash", lambda *_parts: bytes(32))
 
     async def run() -> None:
         student = classroom.students[0]

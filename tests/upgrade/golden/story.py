@@ -98,6 +98,7 @@ from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
+from tests.support.quiz_scripts import decide, give_points, publish_on_paper, scan_script
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
@@ -133,6 +134,7 @@ class Story:
         await self._discuss()
         await self._sit_exam()
         await self._reschedule_quiz()
+        await self._score_script()
         await self._take_random_quiz()
         await self._correct_practice_quiz()
         await self._practise()
@@ -455,6 +457,18 @@ class Story:
         assert work is not None
         await unpublish_quiz(self.staff, work)
         await publish_quiz_draft(bank, slot, draft, publish_at=NO_DUE_DATE - 1)
+
+    async def _score_script(self) -> None:
+        staff = self.staff
+        student = self.mia.person.number
+        quiz = await publish_on_paper(staff, self.course, sample_quiz("single_choice", "essay"))
+        await scan_script(staff, quiz, student, {"single_choice": "Venus"}, unclear=["single_choice"])
+        scorer = QuizScorer(staff, quiz.assignment)
+        await decide(scorer, student, "single_choice", "Mercury")
+        await give_points(scorer, student, "essay", 150)
+        await scorer.score()
+        preview = await grades.preview_release(staff, assignment=quiz.assignment)
+        await grades.release_grades(staff, preview=preview)
 
     async def _take_random_quiz(self) -> None:
         """Mia answers every question that she draws, so any other draw would lose points."""

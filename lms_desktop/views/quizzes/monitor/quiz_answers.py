@@ -1,7 +1,8 @@
 """A quiz in the grading page: the student's answers, with points and a comment for each."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 
 from PySide6.QtCore import QTimer
@@ -13,10 +14,11 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.client.audit.rejections import describe_key_warning, describe_reason
-from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_exact_time
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
+from lms_desktop.client.grading.response_sources import AttemptSource
 from lms_desktop.client.quizzes.collecting import (
     AttemptHistory,
     AttemptVersion,
@@ -65,13 +67,9 @@ class BackgroundScoring:
             self._page.tasks.start(self._run(), key="score")
 
     async def finish(self) -> None:
-        """Bring every draft up to date before a release. Raises `NodeRequestError` without a quorum."""
-        if not await self._score(reread=True):
-            raise NodeRequestError(
-                "no_quorum",
-                _("Not enough computers are online to score the quiz."),
-                hint=_("Try again when they are back."),
-            )
+        """See `QuizScorer.finish`."""
+        with self._showing_progress() as on_progress:
+            await self.scorer.finish(on_progress)
 
     async def add_warnings(self, release: Dialog) -> None:
         """Add what is easily overlooked in a quiz to the release dialog."""
@@ -97,17 +95,17 @@ class BackgroundScoring:
     async def _run(self) -> None:
         while self._is_due:
             self._is_due = False
-            if not await self._score(reread=False):
+            with self._showing_progress() as on_progress:
+                is_done = await self.scorer.score(on_progress)
+            if not is_done:
                 self.progress.setText(_("Scoring is waiting for more computers"))
                 self._retry.start()
 
-    async def _score(self, *, reread: bool) -> bool:
+    @contextmanager
+    def _showing_progress(self) -> Iterator[Callable[[int, int], None]]:
         text = _("Scoring {done} of {total} ...")
         try:
-            return await self.scorer.score(
-                lambda done, total: self.progress.setText(text.format(done=done + 1, total=total)),
-                reread=reread,
-            )
+            yield lambda done, total: self.progress.setText(text.format(done=done + 1, total=total))
         finally:
             if isValid(self.progress):  # leaving the page cancels the pass
                 self.progress.clear()
@@ -227,7 +225,9 @@ class QuizAnswersPane(QWidget):
         await self._wait_for_marks()
         results = await self.scoring.scorer.load()
         counted = results.counted(submission.student) if is_current else None
-        wanted = (counted.version.submission if counted else None) or submission
+        wanted = submission
+        if counted and isinstance(counted.source, AttemptSource):
+            wanted = counted.source.version.submission or submission
         histories = results.histories.get(submission.student, [])
         if submission.is_rejected:  # Its attempt may still be open, and so is not among the results.
             histories = await load_attempt_histories(self._page.session, results.quiz, submission.student)
@@ -261,8 +261,9 @@ class QuizAnswersPane(QWidget):
         if not self._choices:
             return
         history, version = self._choices[self._versions.currentIndex()]
-        attempt = results.score(history, version)
-        self._notice.set_message(_describe(attempt, self._page.context.zone), "warning")
+        attempt = results.score(AttemptSource(history, version))
+        notes = [*_describe_arrival(history, version, self._page.context.zone), *_describe_scoring(attempt)]
+        self._notice.set_message("\n".join(notes), "warning")
         self._use.setVisible(version is not history.submitted)
         can_filter = len(history.versions) == 1 and any(scored.is_manual for scored in attempt.responses)
         self._show_all.setVisible(can_filter)
@@ -277,7 +278,9 @@ class QuizAnswersPane(QWidget):
     def _card(
         self, results: QuizResults, attempt: ScoredAttempt, number: int, scored: ScoredResponse
     ) -> QWidget:
-        card = ResponseCard(self._page, number, scored, attempt.version.submission)
+        source = attempt.source
+        submission = source.version.submission if isinstance(source, AttemptSource) else None
+        card = ResponseCard(self._page, number, scored, submission)
         item = results.key.items[scored.prompt.item]
         if scored.review_reason and not scored.result.is_withdrawn:
             notice = _("Needs review. {reason}").format(reason=scored.review_reason)
@@ -290,7 +293,7 @@ class QuizAnswersPane(QWidget):
                 ItemText(f"grading.notes.{number}", captioned(_("Notes for graders"), notes), item.images)
             )
         if scored.prompt.fields and not scored.result.is_withdrawn and not results.quiz.settings.practice:
-            mark = results.mark(attempt.version, scored.response)
+            mark = results.mark(source, scored.response)
             self._editors.append(
                 _MarkEditor(number, scored, mark, partial(self._save_mark, attempt, scored.response))
             )
@@ -326,14 +329,7 @@ def _describe_key(body: ItemBody) -> str:
     return text
 
 
-def _describe(attempt: ScoredAttempt, zone: str) -> str:
-    """Return what a grader should know about how these answers arrived and were scored."""
-    return "\n".join([*_describe_arrival(attempt, zone), *_describe_scoring(attempt)])
-
-
-def _describe_arrival(attempt: ScoredAttempt, zone: str) -> list[str]:
-    history = attempt.history
-    version = attempt.version
+def _describe_arrival(history: AttemptHistory, version: AttemptVersion, zone: str) -> list[str]:
     notes = []
     if version is not history.submitted:
         notes.append(_("This version does not count."))

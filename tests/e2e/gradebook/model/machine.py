@@ -61,6 +61,7 @@ from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading import grades, rubrics
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.response_sources import AttemptSource
 from lms_desktop.client.grading.resubmission import return_for_resubmission
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
 from lms_desktop.client.quizzes import proctoring, publishing, timing
@@ -944,9 +945,9 @@ class SchoolYear(RuleBasedStateMachine):
         results = await scorer.load()
         history = results.histories[self.ids[student]][-1]
         assert history.submitted is not None
-        attempt = results.score(history, history.submitted)
+        attempt = results.score(AttemptSource(history, history.submitted))
         response = attempt.responses[-1].response
-        is_marked = results.mark(attempt.version, response).points is not None  # before it was reopened
+        is_marked = results.mark(attempt.source, response).points is not None  # before it was reopened
         assert (attempt.total is not None) == is_marked
         await scorer.save_mark(attempt, response, ResponseMark(oracle.REVIEWED_POINTS))
         assert await scorer.score()

@@ -1,0 +1,255 @@
+"""The two sources of a student's responses to a quiz: an attempt on a computer, and a script on paper."""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import Final, NamedTuple, TypeVar
+
+from lms_desktop.assessment.attempt_scores import ScoredResponse
+from lms_desktop.assessment.paper.responses import (
+    AnswerOrigin,
+    BubbleDecision,
+    OtherQuestionsError,
+    PaperAnswer,
+    read_answers,
+)
+from lms_desktop.assessment.prompts import MAX_PARTS, ItemPrompt, Response
+from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.client.errors import CannotDecryptError, UpdateRequiredError
+from lms_desktop.client.quizzes.collecting import AttemptHistory, AttemptVersion
+from lms_desktop.client.quizzes.publishing import QuestionSet
+from lms_desktop.client.quizzes.review import encode_review, encode_script_review
+from lms_desktop.client.records import decrypt_records, save_record
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.school.paper.decisions import ScriptDecision
+from lms_desktop.school.paper.scripts import Script
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.school.records import RecordContent, RecordRow, list_records
+from lms_desktop.trust.primitives import domain_tag, keyed_hash
+from lms_desktop.wire import encode
+
+_MARK_TAG: Final = domain_tag("quiz-mark")
+_SLOT_BYTES: Final = 6
+
+C = TypeVar("C", bound=RecordContent)
+
+
+class GivenResponse(NamedTuple):
+    """One question with the student's response. `origin` is set on paper."""
+
+    prompt: ItemPrompt
+    response: Response
+    origin: AnswerOrigin | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class AttemptSource:
+    """One version of an attempt."""
+
+    history: AttemptHistory
+    version: AttemptVersion
+
+    @property
+    def student(self) -> int:
+        return self.version.save.value.author
+
+    @property
+    def id(self) -> int:
+        """Identifies it among the quiz's sources. Reopening and other versions do not change it."""
+        return self.history.first_attempt
+
+    @property
+    def submission(self) -> int | None:
+        """The ID of the submission, or None if this version is only an autosave."""
+        return self.version.submission.submission if self.version.submission else None
+
+    @property
+    def penalty_time(self) -> int | None:
+        """The time (Unix ms) that decides its late deduction, or None if it cannot be late."""
+        return self.history.penalty_time(self.version)
+
+    def responses(self, question_set: QuestionSet) -> list[GivenResponse]:
+        """Return every question, in the order that the student saw."""
+        given = {response.item: response for response in self.version.save.answers.responses}
+        return [
+            GivenResponse(prompt, given.get(prompt.item, Response(prompt.item)))
+            for prompt in self.history.prompts(question_set)
+        ]
+
+    def mark_slot(self, response: Response) -> int:
+        """A mark follows its response into other versions of the attempt, but never to another text."""
+        return _mark_slot(self.version.save.key, response)
+
+    def encode_review(
+        self, key: QuizKey, responses: Sequence[ScoredResponse], *, show_answers: bool
+    ) -> bytes:
+        """Return the plaintext of its `QuizReview`."""
+        history = self.history
+        return encode_review(key, history.row.attempt, history.number, responses, show_answers=show_answers)
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class ScriptSource:
+    """A confirmed script, with the methods of `AttemptSource`. It is never late.
+
+    Attributes:
+        answers: By `ItemPrompt.item`, in printed order.
+        secret: Keeps the slots of marks from revealing the responses.
+    """
+
+    student: int
+    script: Script
+    decisions: tuple[BubbleDecision, ...]
+    answers: Mapping[int, PaperAnswer]
+    secret: bytes
+    submission: None = None
+    penalty_time: None = None
+
+    @property
+    def id(self) -> int:
+        return self.student
+
+    def responses(self, _question_set: QuestionSet) -> list[GivenResponse]:
+        return [
+            GivenResponse(answer.prompt, answer.response, answer.origin) for answer in self.answers.values()
+        ]
+
+    def mark_slot(self, response: Response) -> int:
+        """A mark applies only to the scans that it was given for, and to what was then read from them."""
+        pages = self.answers[response.item].origin.pages
+        return _mark_slot(self.secret, (self.script.seed, pages, response))
+
+    def encode_review(
+        self, key: QuizKey, responses: Sequence[ScoredResponse], *, show_answers: bool
+    ) -> bytes:
+        pages = (page.id for page in self.script.pages)
+        return encode_script_review(key, pages, responses, show_answers=show_answers)
+
+
+ResponseSource = AttemptSource | ScriptSource
+
+
+def _mark_slot(key: bytes, marked: object) -> int:
+    return int.from_bytes(keyed_hash(key, _MARK_TAG, encode(marked))[:_SLOT_BYTES])
+
+
+class UnscoredReason(Enum):
+    """Why a student's `Script` gives no responses."""
+
+    ABSENT = auto()
+    OTHER_QUESTIONS = auto()
+    """It is not known to have been printed from the questions that the quiz has now."""
+    LOCKED = auto()
+    """The user cannot decrypt it, or a decision about it."""
+
+
+@dataclass(frozen=True, slots=True)
+class QuizScripts:
+    """A quiz's scripts by student. A student without pages who was not absent is in neither mapping."""
+
+    sources: Mapping[int, ScriptSource] = field(default_factory=dict)
+    unscored: Mapping[int, UnscoredReason] = field(default_factory=dict)
+
+
+class ScriptAnswerStore:
+    """Loads the answers in a quiz's scripts, and saves staff's decisions about their bubbles."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._queued: dict[tuple[int, int], tuple[int, BubbleDecision]] = {}
+        self._last: tuple[QuestionSet, QuizScripts] | None = None
+
+    async def load(self, quiz: QuizRow, question_set: QuestionSet, students: set[int]) -> QuizScripts:
+        """Return these students' scripts. Decisions that are still in the outbox count.
+
+        Raises:
+            UpdateRequiredError: A record has an unknown format.
+        """
+        uncommitted = await self._session.uncommitted_ids()
+        scripts, locked_scripts = await self._load_records(quiz, Script, students)
+        stored, locked_decisions = await self._load_records(quiz, ScriptDecision, students)
+        decisions: dict[int, dict[int, BubbleDecision]] = defaultdict(dict)
+        for row, content in stored:
+            decisions[row.student][row.slot] = content.decision
+        for (student, slot), (sent, decision) in self._queued.items():
+            if sent in uncommitted:
+                decisions[student][slot] = decision
+        known = self._last[1].sources if self._last and self._last[0] is question_set else {}
+
+        def read_all() -> QuizScripts:
+            sources = {}
+            unscored = dict.fromkeys(locked_scripts, UnscoredReason.LOCKED)
+            for row, script in scripts:
+                student = row.student
+                if script.is_absent:
+                    unscored[student] = UnscoredReason.ABSENT
+                elif not script.pages:
+                    continue
+                elif student in locked_decisions:
+                    unscored[student] = UnscoredReason.LOCKED
+                elif source := _read(question_set, student, script, decisions[student], known.get(student)):
+                    sources[student] = source
+                else:
+                    unscored[student] = UnscoredReason.OTHER_QUESTIONS
+            return QuizScripts(sources, unscored)
+
+        self._last = question_set, await asyncio.to_thread(read_all)
+        return self._last[1]
+
+    async def _load_records(
+        self, quiz: QuizRow, kind: type[C], students: set[int]
+    ) -> tuple[list[tuple[RecordRow, C]], set[int]]:
+        """Return the records that can be decrypted, and the students of the others."""
+        session = self._session
+        rows = await session.query(
+            list_records, kind.TYPE, session.person.number, quiz.course, quiz.assignment
+        )
+        rows = [row for row in rows if row.student in students]
+        records = []
+        locked = set()
+        for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True):
+            if isinstance(content, UpdateRequiredError):
+                raise content
+            if isinstance(content, CannotDecryptError):
+                locked.add(row.student)
+            else:
+                records.append((row, content))
+        return records, locked
+
+    async def save_decision(self, quiz: QuizRow, student: int, decision: BubbleDecision) -> WriteResult:
+        """Queue a decision. It replaces only the one about the same field. Raises like `save_record`."""
+        slot = decision.item * MAX_PARTS + decision.field
+        sent = await save_record(
+            self._session,
+            ScriptDecision(decision),
+            course=quiz.course,
+            assignment=quiz.assignment,
+            student=student,
+            slot=slot,
+            wait_s=0,
+        )
+        self._queued[student, slot] = sent.record_id, decision
+        return sent
+
+
+def _read(
+    question_set: QuestionSet,
+    student: int,
+    script: Script,
+    by_slot: Mapping[int, BubbleDecision],
+    known: ScriptSource | None,
+) -> ScriptSource | None:
+    """Return None if the script has other questions."""
+    decisions = tuple(by_slot.values())
+    if known and known.script == script and known.decisions == decisions:
+        return known
+    if not script.seed or script.questions != question_set.fingerprint:
+        return None
+    try:
+        answers = read_answers(question_set.content.draw(script.seed), script.pages, decisions)
+    except OtherQuestionsError:
+        return None
+    by_item = {answer.prompt.item: answer for answer in answers}
+    return ScriptSource(student, script, decisions, by_item, question_set.content_key)
