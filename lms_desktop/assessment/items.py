@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from fractions import Fraction
 from hashlib import sha256
 from math import floor
+from string import ascii_uppercase
 from typing import Annotated, Final, get_args
 
 from msgspec import json
@@ -14,6 +15,7 @@ from lms_desktop.assessment.prompts import (
     MAX_ITEM_POINTS,
     MAX_PARTS,
     PARTS,
+    AnswerField,
     ItemImage,
     ItemPoints,
     ItemPrompt,
@@ -25,7 +27,7 @@ from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, Credit, InvalidItemError
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
-from lms_desktop.assessment.types.categorisation import Categorisation
+from lms_desktop.assessment.types.categorisation import NO_CATEGORY, Categorisation
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.matching import Matching
@@ -218,6 +220,18 @@ class QuizItem(Record):
             feedback=self.feedback,
             images=used_images(self.images, [self.feedback]),
         )
+
+
+def option_letter(position: int) -> str:
+    """Return the label of the option at a position from 0: A to Z, and then 27, 28 and so on."""
+    return ascii_uppercase[position] if position < len(ascii_uppercase) else str(position + 1)
+
+
+def option_text(field: AnswerField, option: int) -> str:
+    """Return an option's Markdown. Built-in options, such as True, are translated."""
+    text = field.options[option]
+    is_built_in = field.kind == TrueFalse.kind() or (field.kind, text) == (Categorisation.kind(), NO_CATEGORY)
+    return _(text) if is_built_in else text
 
 
 def item_image(data: bytes, suffix: str) -> ItemImage:

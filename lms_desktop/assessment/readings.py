@@ -1,7 +1,7 @@
 """Tells a student how scoring will read what they typed. It needs no answer key."""
 
 import re
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from lms_desktop.assessment.algebra.expressions import format_expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
@@ -9,7 +9,14 @@ from lms_desktop.assessment.numbers import format_number, parse_quantity
 from lms_desktop.assessment.prompts import AnswerField, ItemPrompt, Response
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.numeric import Numeric, accepted_quantity
-from lms_desktop.i18n import _, decimal_separator, ngettext
+from lms_desktop.i18n import N_, _, decimal_separator, ngettext
+
+FORM_TITLES: Final = {
+    "any": N_("Any equivalent form"),
+    "expanded": N_("Expanded"),
+    "collected": N_("Expanded, with like terms collected"),
+    "factorised": N_("Factorised"),
+}
 
 
 class Reading(NamedTuple):
@@ -36,14 +43,31 @@ def is_unreadable(prompt: ItemPrompt, response: Response) -> bool:
     )
 
 
+def written_rules(field: AnswerField) -> str:
+    """Say how a number or an expression must be written, or return "" if there are no rules."""
+    rules = []
+    if field.variables:
+        rules.append(_("Variables: {names}.").format(names=", ".join(field.variables)))
+    if field.form != "any":
+        rules.append(_("Required form: {form}.").format(form=_(FORM_TITLES[field.form])))
+    if field.simplified:
+        rules.append(_("Simplify your answer."))
+    if field.has_unit:
+        rules.append(_("Include the unit."))
+    if field.significant_figures:
+        rules.append(_request_figures(field.significant_figures))
+    return " ".join(rules)
+
+
+def _request_figures(count: int) -> str:
+    return ngettext("Give {n} significant figure.", "Give {n} significant figures.", count).format(n=count)
+
+
 def _read_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
     reading = _describe_number(text, field, decimal_comma)
     if not field.significant_figures or reading.is_unreadable:
         return reading
-    request = ngettext(
-        "Give {n} significant figure.", "Give {n} significant figures.", field.significant_figures
-    )
-    return Reading(f"{request.format(n=field.significant_figures)} {reading.text}")
+    return Reading(f"{_request_figures(field.significant_figures)} {reading.text}")
 
 
 def _describe_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:

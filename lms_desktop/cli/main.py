@@ -23,6 +23,7 @@ SUBCOMMANDS = {
     "doctor": N_("diagnose problems with this computer or the network"),
     "autograde": N_("test folders of Python submissions, without a school"),
     "course": N_("check a course export, without a school"),
+    "paper": N_("print a test and read its scans, without a school"),
     "verify": N_("verify a receipt or grade report offline"),
 }
 """The public subcommands and their summaries. Each is a module in this package with its own parser."""
@@ -100,6 +101,11 @@ def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcomm
             from lms_desktop.cli import course
 
             return course.main(rest)
+        case ["paper", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import paper
+
+            return paper.main(rest)
         case ["verify", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import verify
@@ -154,6 +160,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:  # noqa: C901 - one 
             from lms_desktop.documents.paper import scan_server
 
             return scan_server.main()
+        case ["printpaper"]:
+            from lms_desktop.documents.paper.typesetting import server as print_server
+
+            return print_server.main()
         case ["play"]:
             from lms_desktop.documents.media import server as media_server
 

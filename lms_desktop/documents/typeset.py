@@ -60,6 +60,14 @@ def init_headless_qt() -> QGuiApplication:
     return app
 
 
+@cache
+def load_fonts(*names: str) -> None:
+    """Call `init_headless_qt`, and load further files of `resources/fonts`."""
+    init_headless_qt()
+    for name in names:
+        QFontDatabase.addApplicationFont(str(resource("fonts", name)))
+
+
 def create_pdf_writer(output: Path | QIODevice, title: str) -> QPdfWriter:
     """Return a paint device that writes A4 portrait pages to `output`."""
     writer = QPdfWriter(str(output)) if isinstance(output, Path) else QPdfWriter(output)

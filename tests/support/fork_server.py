@@ -35,6 +35,7 @@ PRELOADED_MODULES = {
     "makepdf": ("lms_desktop.documents.pdf_converter", "pypdfium2"),
     "openfile": (*(f"lms_desktop.documents.preview.{name}" for name in _PREVIEW_MODULES), "pypdf"),
     "readscan": ("lms_desktop.documents.paper.scan_server", "lms_desktop.documents.paper.page_reader"),
+    "printpaper": ("lms_desktop.documents.paper.typesetting.server",),
     "tutor extract": ("lms_desktop.documents.text_extractor", "pypdfium2", "pypdf"),
 }
 """Modules that each subcommand's server imports in advance."""

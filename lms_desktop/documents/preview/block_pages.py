@@ -4,10 +4,8 @@ Qt shapes Arabic and Indic scripts and reorders bidirectional text, which Report
 libraries. The A4 pages have margins that also leave everything on Letter paper.
 """
 
-from functools import cache
-
 from PySide6.QtCore import QBuffer, QIODevice, QRectF, QSizeF, Qt
-from PySide6.QtGui import QFont, QFontDatabase, QPainter, QPdfWriter, QTextDocument, QTextOption
+from PySide6.QtGui import QFont, QPainter, QPdfWriter, QTextDocument, QTextOption
 
 from lms_desktop.documents.preview.messages import BlockPages, BlockPagesRequest
 from lms_desktop.documents.typeset import (
@@ -16,25 +14,17 @@ from lms_desktop.documents.typeset import (
     TEXT_FONTS,
     create_pdf_writer,
     find_missing_glyphs,
-    init_headless_qt,
+    load_fonts,
 )
-from lms_desktop.resources import resource
 
 FONT_PT = 9.5
 FOOTER_PT = 7.5
 GAP = round(2.5 / 25.4 * DPI)
 
 
-@cache
-def _load_fonts() -> None:
-    init_headless_qt()
-    for name in ("DejaVuSans-Bold", "NotoSansDevanagari-Regular"):
-        QFontDatabase.addApplicationFont(str(resource("fonts", f"{name}.ttf")))
-
-
 def render_blocks(request: BlockPagesRequest) -> BlockPages:
     """Return the PDF, unless a character has no font. Only a block that is taller than a page is split."""
-    _load_fonts()
+    load_fonts("DejaVuSans-Bold.ttf", "NotoSansDevanagari-Regular.ttf")
     buffer = QBuffer()
     buffer.open(QIODevice.OpenModeFlag.WriteOnly)
     writer = create_pdf_writer(buffer, request.title)

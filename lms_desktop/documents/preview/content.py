@@ -142,3 +142,8 @@ class ArchiveListing(_Record, frozen=True):
 
 
 PreviewContent: TypeAlias = PlainText | RichText | CsvContent | ArchiveListing
+
+
+def is_svg(image: bytes) -> bool:
+    """Return whether an image file is XML, and therefore not a bitmap."""
+    return image.lstrip(b"\xef\xbb\xbf \r\n").startswith(b"<")

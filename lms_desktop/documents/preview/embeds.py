@@ -15,6 +15,7 @@ from lms_desktop.documents.preview.content import (
     ImageOutput,
     Markup,
     RichText,
+    is_svg,
 )
 from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
 from lms_desktop.documents.preview.messages import (
@@ -98,7 +99,7 @@ async def _render_svg(data: bytes) -> ImageOutput | None:
 
 async def render_image_file(data: bytes) -> ImageOutput | None:
     """Decode an image file, or return None if it is not one. Raises like `render_embed`."""
-    if data.lstrip(b"\xef\xbb\xbf \r\n").startswith(b"<"):
+    if is_svg(data):
         return await _render_svg(data)
     document, opened = await open_file(data, "image")
     try:

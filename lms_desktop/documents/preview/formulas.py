@@ -5,7 +5,7 @@ from functools import lru_cache
 from typing import Final
 
 from ziamath.config import config
-from ziamath.zmath import Latex, Math
+from ziamath.zmath import Latex, Math, loadedfonts
 
 from lms_desktop.documents.preview.content import Formula, FormulaImage
 from lms_desktop.documents.preview.svg import rasterize_svg
@@ -25,19 +25,27 @@ config.svg2 = False  # QtSvg drops the glyphs of SVG 2 output
 
 
 @lru_cache(maxsize=256)
-def typeset_formula(formula: Formula) -> FormulaImage | None:
-    """Return a formula's image, or None if the formula is invalid."""
+def typeset_formula(formula: Formula, font_px: int = FONT_PX) -> FormulaImage | None:
+    """Return a formula's image with `font_px` pixels per em, or None if the formula is invalid."""
+    zoom = font_px / FONT_PX
     try:
         math = Math(formula.mathml, size=FONT_PX) if formula.mathml else _parse_tex(formula.text)
         svg = math.svgxml()
         _left, top, _width, height = map(float, svg.attrib["viewBox"].split())
-        image = rasterize_svg(svg, MAX_FORMULA_PIXELS)
+        image = rasterize_svg(svg, round(MAX_FORMULA_PIXELS * zoom**2), zoom=zoom)
     except Exception:  # ziamath and latex2mathml have no common base class for their errors
         return None
     image.invertPixels()
     pixels = bytes(image.constBits())
     alpha = bytes(map(max, pixels[0::4], pixels[1::4], pixels[2::4]))  # coloured glyphs are opaque too
     return FormulaImage(alpha, image.width(), image.height(), -top / FONT_PX, (top + height) / FONT_PX)
+
+
+def missing_formula_glyphs(formula: Formula) -> str:
+    """Return the distinct characters of a formula's source that the font of formulas does not have."""
+    font = loadedfonts["default"]
+    chars = {char for char in formula.text if char.isprintable() and not char.isascii()}
+    return "".join(sorted(char for char in chars if not font.glyphindex(char)))
 
 
 def _parse_tex(text: str) -> Math:

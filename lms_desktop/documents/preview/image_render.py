@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 from PIL import ExifTags, Image
 
 from lms_desktop.documents.images import FORMATS, count_image_pages, normalize_image
+from lms_desktop.documents.preview.content import is_svg
 from lms_desktop.documents.preview.messages import (
     FindRequest,
     OpenRequest,
@@ -111,9 +112,7 @@ def shrink_image(data: bytes) -> bytes | None:
     Metadata, such as where a photograph was taken, is left out.
     """
     try:
-        source = (
-            _open_svg(data) if data.lstrip(b"\xef\xbb\xbf \r\n")[:1] == b"<" else open_image(data, FORMATS)
-        )
+        source = _open_svg(data) if is_svg(data) else open_image(data, FORMATS)
         image = normalize_image(source, MAX_CONTENT_PIXELS)
         image.info.clear()
         if source.format != "JPEG":

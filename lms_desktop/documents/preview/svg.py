@@ -14,11 +14,11 @@ from lms_desktop.documents.typeset import init_headless_qt
 _EMBEDDED_BITMAP: Final = re.compile(r"data:image/(png|jpeg);base64,\s*(iVBORw0KGgo|/9j/)[A-Za-z0-9+/=\s]*")
 
 
-def rasterize_svg(root: ElementTree.Element, max_pixels: int) -> QImage:
+def rasterize_svg(root: ElementTree.Element, max_pixels: int, *, zoom: float = 1.0) -> QImage:
     """Draw an SVG document, after removing its references to other files.
 
     Returns:
-        An RGB32 image with a white background, shrunk to `max_pixels` if necessary.
+        An RGB32 image on white, at `zoom` times its own size, or shrunk to `max_pixels` if necessary.
 
     Raises:
         ValueError: The document is invalid or empty.
@@ -35,7 +35,7 @@ def rasterize_svg(root: ElementTree.Element, max_pixels: int) -> QImage:
     size = renderer.defaultSize()
     if not renderer.isValid() or size.isEmpty():
         raise ValueError("invalid SVG")
-    scale = min((max_pixels / (size.width() * size.height())) ** 0.5, 1.0)
+    scale = min((max_pixels / (size.width() * size.height())) ** 0.5, zoom)
     image = QImage(size * scale, QImage.Format.Format_RGB32)
     if image.isNull():
         raise ValueError("empty SVG")

@@ -8,10 +8,9 @@ from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QWheelEvent
 from PySide6.QtWidgets import QLineEdit, QWidget
 
+from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
-from lms_desktop.assessment.types.categorisation import NO_CATEGORY, Categorisation
-from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
 from lms_desktop.views.widgets.common import named, vbox
@@ -152,9 +151,3 @@ def captioned(caption: str, text: str) -> str:
     """Return Markdown for a bold plain-text caption and `text`, on one line if possible."""
     separator = "\n\n" if "\n" in text or text.startswith("<") else " "
     return f"<b>{literal_text(caption)}:</b>{separator}{text}\n\n"
-
-
-def option_text(field: AnswerField, option: int) -> str:
-    text = field.options[option]
-    is_built_in = field.kind == TrueFalse.kind() or (field.kind, text) == (Categorisation.kind(), NO_CATEGORY)
-    return _(text) if is_built_in else text

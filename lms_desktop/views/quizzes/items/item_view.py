@@ -7,13 +7,13 @@ from typing import NamedTuple
 from PySide6.QtCore import QSignalBlocker, Qt, Signal
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.assessment.items import ItemReview
+from lms_desktop.assessment.items import ItemReview, option_text
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
-from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned, option_text
+from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.widgets.common import Banner, clear_layout, reserve_space, vbox

@@ -2,12 +2,11 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from string import ascii_uppercase
 
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.item_analysis import ItemStatistics
-from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.items import QuizItem, option_letter, option_text
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import as_bank_item
 from lms_desktop.assessment.text import item_plain_text
@@ -23,7 +22,7 @@ from lms_desktop.client.quizzes.publishing import replace_answer_key
 from lms_desktop.i18n import _
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.views.corrections import offering_corrections
-from lms_desktop.views.quizzes.items.answer_widget import captioned, option_text
+from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.body_editor import FlagInput
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_text import ItemText
@@ -182,7 +181,7 @@ class ItemAnalysisTab(QWidget):
             self._details.addWidget(BarChart(f"analysis.chart.{position}", title, bars))
             field = row.item.body.fields()[position]
             if legend := "".join(
-                captioned(_option_name(option), option_text(field, option))
+                captioned(option_letter(option), option_text(field, option))
                 for option in range(len(field.options))
             ):
                 self._details.addWidget(ItemText(f"analysis.options.{position}", legend, row.item.images))
@@ -260,10 +259,6 @@ class ItemAnalysisTab(QWidget):
         editor.open()
 
 
-def _option_name(option: int) -> str:
-    return ascii_uppercase[option] if option < len(ascii_uppercase) else str(option + 1)
-
-
 def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
     """Return a title and bars for each field. Correct answers have a tick as well as a colour."""
     statistics = row.statistics
@@ -283,7 +278,7 @@ def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
             counts = statistics.option_counts(field, position)
             correct = solution.chosen(len(field.options), position)
             answers = [
-                ((_option_name(option), option in correct), counts[option])
+                ((option_letter(option), option in correct), counts[option])
                 for option in range(len(field.options))
             ]
         else:

@@ -6,7 +6,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QGridLayout, QWidget
 
 from lms_desktop.assessment.algebra.comparison import Domains
-from lms_desktop.assessment.readings import read_input
+from lms_desktop.assessment.readings import FORM_TITLES, read_input, written_rules
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.i18n import N_, _
@@ -23,12 +23,6 @@ from lms_desktop.views.quizzes.items.types.short_answer import ShortAnswerWidget
 from lms_desktop.views.widgets.common import clear_layout, label
 from lms_desktop.views.widgets.dialogs import form_field
 
-FORM_TITLES = {
-    "any": N_("Any equivalent form"),
-    "expanded": N_("Expanded"),
-    "collected": N_("Expanded, with like terms collected"),
-    "factorised": N_("Factorised"),
-}
 _DOMAIN_TITLES = {
     "real": N_("Real numbers"),
     "positive": N_("Positive numbers"),
@@ -41,16 +35,9 @@ class AlgebraicWidget(ShortAnswerWidget):
     def build(self) -> None:
         super().build()
         field = self.prompt.fields[0]
-        rules = []
-        if field.variables:
-            rules.append(_("Variables: {names}.").format(names=", ".join(field.variables)))
-        if field.form != "any":
-            rules.append(_("Required form: {form}.").format(form=_(FORM_TITLES[field.form])))
-        if field.simplified:
-            rules.append(_("Simplify your answer."))
-        if rules:
-            self.body.insertWidget(1, label(" ".join(rules), "muted", wrap=True))
-            self.inputs[0].setAccessibleName(f"{_('Your answer')}. {' '.join(rules)}")
+        if rules := written_rules(field):
+            self.body.insertWidget(1, label(rules, "muted", wrap=True))
+            self.inputs[0].setAccessibleName(f"{_('Your answer')}. {rules}")
         self.body.addWidget(reading_label(self, 0))
 
 

@@ -6,11 +6,12 @@ from typing import Any
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import QAbstractButton, QButtonGroup, QCheckBox, QRadioButton, QWidget
 
+from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import AnswerField
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.multiple_choice import MultipleChoice, balanced_credits
 from lms_desktop.i18n import _
-from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, option_text
+from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
 from lms_desktop.views.quizzes.items.body_editor import (
     BodyEditor,
     EditorColumn,

@@ -1,0 +1,178 @@
+"""`lms-desktop paper`: prints tests and reads their scans, without a school."""
+
+import argparse
+import asyncio
+import os
+import secrets
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final, get_args
+
+import msgspec
+
+from lms_desktop.assessment.paper.layout import MAX_COPIES
+from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
+from lms_desktop.assessment.shuffling import derive_seed
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.documents.paper.printing import (
+    CopyToPrint,
+    PageSize,
+    PrintedTest,
+    PrintOptions,
+    print_pdf,
+    print_quiz,
+)
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.import_export.questions.reader import MAX_IMPORT_BYTES, read_questions
+from lms_desktop.system import filesystem
+
+LAYOUT_FILE: Final = "layout.json"
+PDF_FILES: Final = ("copies.pdf", "answer-key.pdf", "questions.pdf")
+MAX_NAMES_BYTES: Final = 1_000_000
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Return 0 if the command finished, even with warnings, and 2 otherwise."""
+    parser = argparse.ArgumentParser(prog="lms-desktop paper")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    _add_print_arguments(commands.add_parser("print", help=_("make numbered copies of a test as a PDF")))
+    options = parser.parse_args(arguments)
+    try:
+        options.run(options)
+    except UserFacingError as error:
+        print(error, file=sys.stderr)
+        return 2
+    return 0
+
+
+def _add_print_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.set_defaults(run=_print_test)
+    parser.add_argument(
+        "questions", type=Path, metavar="QUESTIONS", help=_("a GIFT, Aiken, Moodle XML or QTI file, or a PDF")
+    )
+    parser.add_argument(
+        "--out", type=Path, required=True, metavar="DIR", help=_("write the files to this folder")
+    )
+    parser.add_argument(
+        "--copies",
+        type=int,
+        metavar="N",
+        help=_("the number of copies, including spares (default: one per name)"),
+    )
+    parser.add_argument(
+        "--names", type=Path, metavar="FILE", help=_("a text file with one name on each line")
+    )
+    parser.add_argument("--title", help=_("the title on each page (default: the file's name)"))
+    parser.add_argument(
+        "--page-size",
+        type=str.capitalize,
+        choices=get_args(PageSize),
+        default="A4",
+        help=_("the paper size (default: A4)"),
+    )
+    parser.add_argument("--duplex", action="store_true", help=_("start each copy on a new two-sided sheet"))
+    parser.add_argument(
+        "--answer-sheet",
+        action="store_true",
+        help=_("print the questions once, and an answer sheet per copy"),
+    )
+    order = parser.add_mutually_exclusive_group()
+    order.add_argument("--no-shuffle", action="store_true", help=_("keep the options in the file's order"))
+    order.add_argument("--shuffle-questions", action="store_true", help=_("shuffle the questions too"))
+    parser.add_argument(
+        "--seed", metavar="TEXT", help=_("shuffle in the same way whenever this text is given")
+    )
+
+
+def _print_test(options: argparse.Namespace) -> None:
+    _require_unused(options.out)
+    seed = secrets.token_bytes(16) if options.seed is None else options.seed.encode(errors="replace")
+    copies = [CopyToPrint(name, derive_seed(seed, number)) for number, name in enumerate(_names(options), 1)]
+    title = options.title or options.questions.stem
+    settings = PrintOptions(options.page_size, duplex=options.duplex, answer_sheet=options.answer_sheet)
+    data = read_limited(options.questions, MAX_IMPORT_BYTES)
+    if not data.startswith(b"%PDF-") and options.questions.suffix.lower() != ".pdf":
+        printed = asyncio.run(print_quiz(title, settings, copies, _read_quiz(data, options, seed)))
+    elif options.answer_sheet:
+        raise InvalidInputError(_("An answer sheet needs a question file, not a PDF."))
+    else:
+        printed = asyncio.run(print_pdf(title, settings, copies, data))
+    for warning in printed.warnings:
+        _warn(warning)
+    for path in _save(printed, options.out):
+        print(path)
+    pages = sum(len(copy.pages) for copy in printed.layout.copies)
+    print(_("Copies: {copies}. Pages: {pages}.").format(copies=len(copies), pages=pages))
+
+
+def _require_unused(folder: Path) -> None:
+    for path in (folder / name for name in (LAYOUT_FILE, *PDF_FILES)):
+        if os.path.lexists(path):
+            raise InvalidInputError(
+                _("The folder already has a printed test."),
+                location=str(path),
+                hint=_("Choose another folder. You need this one to read that test's scans."),
+            )
+
+
+def _names(options: argparse.Namespace) -> list[str]:
+    """Return the name on each copy, which is empty on a spare."""
+    text = decode_text(read_limited(options.names, MAX_NAMES_BYTES)) if options.names else ""
+    if text is None:
+        raise InvalidInputError(
+            _("This is not a text file."), location=options.names.name, hint=_("Write one name on each line.")
+        )
+    names = [line.strip() for line in text.splitlines() if line.strip()]
+    count = len(names) if options.copies is None else options.copies
+    if not 1 <= count <= MAX_COPIES:
+        raise InvalidInputError(
+            _("Print between 1 and {limit} copies at a time.").format(limit=MAX_COPIES), location="--copies"
+        )
+    if count < len(names):
+        raise InvalidInputError(
+            _("There are more names than copies."), hint=_("Raise --copies, or leave it out.")
+        )
+    return names + [""] * (count - len(names))
+
+
+def _read_quiz(data: bytes, options: argparse.Namespace, seed: bytes) -> QuizKey:
+    items = []
+    for result in read_questions(data):
+        if result.item is not None:
+            items.append(result.item)
+        if result.notes:
+            status = _("Skipped") if result.item is None else _("Changed")
+            _warn(f"{status:<9}{result.source}: {' '.join(result.notes)}")
+    settings = QuizSettings(
+        shuffle_questions=options.shuffle_questions, shuffle_options=not options.no_shuffle
+    )
+    plan = QuizPlan(tuple(FixedQuestion(index) for index in range(len(items))), settings)
+    return build_quiz(plan, dict(enumerate(items)), derive_seed(seed, "quiz"))
+
+
+def _save(printed: PrintedTest, folder: Path) -> list[Path]:
+    """Write the layout first, so that there are never copies that cannot be read."""
+    _require_unused(folder)
+    files = {LAYOUT_FILE: msgspec.json.encode(printed.layout)}
+    files.update(zip(PDF_FILES, (printed.copies, printed.answer_key, printed.questions), strict=True))
+    written: list[Path] = []
+    try:
+        for name, data in files.items():
+            if data:
+                written.append(write_file(folder / name, data))
+    except UserFacingError:
+        for path in reversed(written):
+            with suppress(OSError):
+                filesystem.remove(path)
+        raise
+    return written
+
+
+def _warn(text: str) -> None:
+    print("".join(char if char.isprintable() else " " for char in text), file=sys.stderr)

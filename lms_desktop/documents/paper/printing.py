@@ -1,0 +1,177 @@
+"""Makes the PDFs and the layout of a print run, in a limited subprocess. It needs no school.
+
+To cancel, cancel the task that awaits `print_quiz` or `print_pdf`. That ends the subprocess.
+"""
+
+import asyncio
+import secrets
+from collections.abc import Callable, Sequence
+from string import ascii_uppercase, digits
+from typing import Final, Literal
+
+import msgspec
+
+from lms_desktop.assessment.paper.layout import MAX_COPIES, RUN_ID_LENGTH, PrintLayout
+from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _, current_language
+from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
+
+PRINT_LIMITS: Final = ResourceLimits(seconds=120.0, memory=1_500_000_000)
+"""Per step. The first copy takes longest, because the others reuse its formulas and pictures."""
+MAX_PDF_BYTES: Final = 100_000_000
+"""Of the teacher's own PDF."""
+
+PageSize = Literal["A4", "Letter"]
+PrintProgress = Callable[[int, int], None]
+"""Called on the event loop with the number of steps that are done, and their total."""
+
+
+class PrintError(UserFacingError):
+    """A test cannot be printed."""
+
+
+class PrintOptions(msgspec.Struct, frozen=True):
+    """How to print.
+
+    Attributes:
+        duplex: Give each copy an even number of pages, so that the next one starts on a new sheet.
+        answer_sheet: Print a quiz's questions once, without names, and only an answer sheet for each copy.
+            Every copy then gets the first copy's seed.
+    """
+
+    page_size: PageSize = "A4"
+    duplex: bool = False
+    answer_sheet: bool = False
+
+
+class CopyToPrint(msgspec.Struct, frozen=True):
+    """One copy.
+
+    Attributes:
+        name: The student's, or "" for a spare, which has a line to write it on.
+        seed: For `QuizContent.draw`. It is ignored for the teacher's own PDF.
+    """
+
+    name: str = ""
+    seed: bytes = b""
+
+
+class PrintedTest(msgspec.Struct, frozen=True, tag=True):
+    """The result of a print run. A PDF that does not apply is empty.
+
+    Attributes:
+        copies: What students write on and return.
+        answer_key: Only for a quiz.
+        questions: The question paper that goes with answer sheets.
+        warnings: A localised sentence for each picture, formula or character that could not be printed.
+            Show them before the teacher prints.
+    """
+
+    layout: PrintLayout
+    copies: bytes
+    answer_key: bytes = b""
+    questions: bytes = b""
+    warnings: tuple[str, ...] = ()
+
+
+class PrintJob(msgspec.Struct, frozen=True):
+    """The first request to the subprocess. The later ones are empty, and each asks for one more step."""
+
+    run: str
+    language: str
+    title: str
+    options: PrintOptions
+    copies: tuple[CopyToPrint, ...]
+    source: QuizKey | bytes
+
+
+class PrintStep(msgspec.Struct, frozen=True, tag=True):
+    """The response while there is more to do."""
+
+    done: int
+    total: int
+
+
+class PrintFailure(msgspec.Struct, frozen=True, tag=True):
+    """The localised text of a `PrintError`."""
+
+    message: str
+    hint: str
+
+
+PrintResponse = PrintStep | PrintFailure | PrintedTest
+
+
+async def print_quiz(
+    title: str,
+    options: PrintOptions,
+    copies: Sequence[CopyToPrint],
+    key: QuizKey,
+    progress: PrintProgress | None = None,
+) -> PrintedTest:
+    """Print each copy's own draw of a quiz, and the answer key, in the user's language.
+
+    Questions are numbered from 1 in the order of the draw. Text-only items have no number.
+
+    Raises:
+        PrintError: There are no copies, or too many copies or pages, or the subprocess exceeded its limits.
+    """
+    return await _print(
+        PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), key), progress
+    )
+
+
+async def print_pdf(
+    title: str,
+    options: PrintOptions,
+    copies: Sequence[CopyToPrint],
+    pdf: bytes,
+    progress: PrintProgress | None = None,
+) -> PrintedTest:
+    """Print the teacher's own PDF, with each page scaled to fit between the corner codes.
+
+    Raises:
+        PrintError: As for `print_quiz`, or the PDF is damaged, encrypted or too long.
+    """
+    if len(pdf) > MAX_PDF_BYTES:
+        raise PrintError(
+            _("The file is larger than {size} MB.").format(size=MAX_PDF_BYTES // 1_000_000),
+            hint=_("Choose a smaller file."),
+        )
+    return await _print(
+        PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), pdf), progress
+    )
+
+
+def _new_run_id() -> str:
+    return "".join(secrets.choice(digits + ascii_uppercase) for _index in range(RUN_ID_LENGTH))
+
+
+async def _print(job: PrintJob, progress: PrintProgress | None) -> PrintedTest:
+    if not 1 <= len(job.copies) <= MAX_COPIES:
+        raise PrintError(_("Print between 1 and {limit} copies at a time.").format(limit=MAX_COPIES))
+    request = await asyncio.to_thread(msgspec.msgpack.encode, job)
+    process = await asyncio.to_thread(LimitedProcess, "printpaper", PRINT_LIMITS)
+    try:
+        while True:
+            match await asyncio.to_thread(_call, process, request):
+                case PrintedTest() as printed:
+                    return printed
+                case PrintFailure(message, hint):
+                    raise PrintError(message, hint=hint)
+                case PrintStep(done, total) if progress is not None:
+                    progress(done, total)
+            request = b""
+    except ResourceLimitError as error:
+        raise PrintError(
+            _("The test is too large or too complex to print."),
+            hint=_("Print fewer copies at a time, or use fewer pages or pictures."),
+        ) from error
+    finally:
+        process.close()
+
+
+def _call(process: LimitedProcess, request: bytes) -> PrintResponse:
+    response: PrintResponse = msgspec.msgpack.decode(process.call(request), type=PrintResponse)
+    return response

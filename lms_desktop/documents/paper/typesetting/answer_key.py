@@ -1,0 +1,74 @@
+"""The answer key: for each copy, the letters and answers under the numbers that it has."""
+
+from collections.abc import Iterator, Sequence
+from html import escape
+from typing import Final
+
+from lms_desktop.assessment.items import option_letter
+from lms_desktop.assessment.prompts import AnswerField, Response
+from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.assessment.types.base import ItemBody, describe_answers
+from lms_desktop.assessment.types.blanks import FillInBlanks
+from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.documents.paper.typesetting.pieces import MM, PT, Piece, PieceGroup, overlay, stack
+from lms_desktop.documents.paper.typesetting.questions import QuestionPieces
+from lms_desktop.documents.paper.typesetting.text import TextLayouts
+from lms_desktop.i18n import _
+
+COLUMNS: Final = 8
+KEY_SIZE: Final = 9 * PT
+
+KeyEntries = tuple[tuple[str, str], ...]
+"""The printed number and the answer of each field."""
+
+
+def key_entries(key: QuizKey, questions: Sequence[QuestionPieces]) -> KeyEntries:
+    """Return the answers to one draw."""
+    return tuple(
+        (question.label(index), _answer(key.items[question.prompt.item].body, index, field))
+        for question in questions
+        for index, field in enumerate(question.prompt.fields)
+    )
+
+
+def key_group(texts: TextLayouts, heading: str, entries: KeyEntries, width: float) -> PieceGroup:
+    """Lay out the answers to one draw."""
+    title = texts.html(f'<p dir="ltr"><b>{escape(heading)}</b></p>', width).whole
+    title = stack((title, Piece(1 * MM)))
+    return PieceGroup([title, *_rows(texts, entries, width)], continued=title)
+
+
+def _rows(texts: TextLayouts, entries: KeyEntries, width: float) -> Iterator[Piece]:
+    pitch = width / COLUMNS
+    row = Piece(0)
+    column = 0
+    for label, answer in entries:
+        html = f'<p dir="ltr"><b>{label}</b>&nbsp; {escape(answer)}</p>'
+        text = texts.html(html, width, KEY_SIZE, _("Answer key"))
+        span = min(int((text.natural_width + 3 * MM) // pitch) + 1, COLUMNS)
+        if column + span > COLUMNS:
+            yield row
+            row = Piece(0)
+            column = 0
+        if span == COLUMNS:
+            yield from text.slices
+        else:
+            row = overlay(row, text.whole.moved(column * pitch, 0.5 * MM))
+            column += span
+    yield row
+
+
+def _answer(body: ItemBody, index: int, field: AnswerField) -> str:
+    if isinstance(body, FillInBlanks):
+        return _answer(body.blanks[index].body, 0, field)
+    if not field.options:
+        accepted = body.accepted_answers()
+        return accepted[index] if accepted else _("(grade by hand)")
+    letters = {
+        option: option_letter(position) for position, (option, _text) in enumerate(field.displayed_options)
+    }
+    if isinstance(body, SingleChoice):
+        shares = ((letter, body.options[option].credit) for option, letter in letters.items())
+        return describe_answers((letter, credit) for letter, credit in shares if credit > 0)
+    correct = Response(0, body.solution()).chosen(len(field.options), index)
+    return " + ".join(letter for option, letter in letters.items() if option in correct)

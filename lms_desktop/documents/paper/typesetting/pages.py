@@ -1,0 +1,273 @@
+"""Writes pages to a PDF, with their headers and corner codes, and records where everything went."""
+
+from collections import defaultdict
+from collections.abc import Sequence
+from html import escape
+from itertools import groupby
+from typing import Final, NamedTuple
+
+import segno
+from PySide6.QtCore import QBuffer, QMarginsF, QPointF, QRectF, QSizeF, Qt
+from PySide6.QtGui import (
+    QAbstractTextDocumentLayout,
+    QFontMetricsF,
+    QPageLayout,
+    QPageSize,
+    QPainter,
+    QPainterPath,
+    QPalette,
+    QPdfWriter,
+    QPen,
+)
+
+from lms_desktop.assessment.annotations import Point
+from lms_desktop.assessment.paper.layout import Box, BubbleGroup, PageCode, PrintedPage, WrittenArea
+from lms_desktop.documents.paper.printing import PageSize
+from lms_desktop.documents.paper.typesetting.pieces import (
+    MM,
+    PT,
+    BubbleCrop,
+    Piece,
+    PlacedContent,
+    Ring,
+    RuledLine,
+    TextSlice,
+    WrittenCrop,
+    overlay,
+    stack,
+)
+from lms_desktop.documents.paper.typesetting.text import BODY_SIZE, SMALL_SIZE, TextLayouts, print_font
+from lms_desktop.i18n import _
+
+PAGE_SIZES: Final[dict[PageSize, QSizeF]] = {
+    "A4": QSizeF(595 * PT, 842 * PT),
+    "Letter": QSizeF(612 * PT, 792 * PT),
+}
+CODE_MARGIN: Final = round(10 * MM)
+CODE_SIDE: Final = round(15 * MM)
+CODE_REACH: Final = CODE_MARGIN + CODE_SIDE + 4 * MM
+"""From the edge of the page to beyond a code's quiet zone, which is four modules or 2.9 mm wide."""
+SIDE_MARGIN: Final = 13 * MM
+TITLE_SIZE: Final = 12 * PT
+RING_PEN_WIDTH: Final = 0.7 * PT
+RULE_PEN_WIDTH: Final = 0.3 * PT
+BUBBLE_CROP_MARGIN: Final = 1.5 * MM
+WRITTEN_CROP_MARGIN: Final = 4 * MM
+
+
+class PageBody(NamedTuple):
+    """What goes between the header and the footer of a page of this `size`."""
+
+    size: QSizeF
+    content: Piece = Piece(0)
+
+
+def body_rect(size: QSizeF) -> QRectF:
+    """Return the part of a page that is between its corner codes."""
+    return QRectF(SIDE_MARGIN, CODE_REACH, size.width() - 2 * SIDE_MARGIN, size.height() - 2 * CODE_REACH)
+
+
+def plain_body_rect(size: QSizeF) -> QRectF:
+    """Return the part of a page without codes that is below its header."""
+    return body_rect(size).adjusted(0, 0, 0, CODE_REACH - SIDE_MARGIN)
+
+
+class PageWriter:
+    """One PDF, whose pages share their fonts and pictures."""
+
+    def __init__(self, texts: TextLayouts, title: str) -> None:
+        self._texts = texts
+        self._title = title
+        self._buffer = QBuffer()
+        self._buffer.open(QBuffer.OpenModeFlag.WriteOnly)
+        self._writer = QPdfWriter(self._buffer)
+        self._writer.setResolution(72 * PT)
+        self._writer.setTitle(title)
+        self._writer.setCreator("LMS Desktop")
+        self._painter = QPainter()
+        self._context = QAbstractTextDocumentLayout.PaintContext()
+        self._context.palette = QPalette(Qt.GlobalColor.white)  # whatever the system's theme is
+
+    def add_coded_page(self, body: PageBody, code: PageCode, page_count: int, name: str) -> PrintedPage:
+        """Add a page that a student returns. `name` is empty on a spare."""
+        self._start_page(body.size)
+        corners = _corners(body.size)
+        for index, corner in enumerate(corners):
+            self._draw_code(code.text(index), corner)
+        width = body.size.width() - 2 * CODE_REACH
+        position = _("Copy {copy} · page {page} of {count}").format(
+            copy=code.copy, page=code.page, count=page_count
+        )
+        header = stack((self._title_line(position, width), self._name_line(name, width)))
+        self._draw(header.moved(CODE_REACH, CODE_MARGIN))
+        area = body_rect(body.size)
+        content = body.content.moved(area.left(), area.top())
+        self._draw(content)
+        bubbles = _bubble_groups(content.placed)
+        if bubbles:
+            instruction = self._instruction(width)
+            self._draw(instruction.moved(CODE_REACH, body.size.height() - CODE_MARGIN - instruction.height))
+        size = body.size.toSize()
+        return PrintedPage(size.width(), size.height(), corners, bubbles, _written_areas(content.placed))
+
+    def add_plain_pages(self, size: QSizeF, contents: Sequence[Piece], subtitle: str) -> None:
+        """Add numbered pages that have neither a name nor codes."""
+        area = plain_body_rect(size)
+        for number, content in enumerate(contents, 1):
+            self._start_page(size)
+            position = _("Page {page} of {count}").format(page=number, count=len(contents))
+            below = self._texts.html(escape(subtitle), area.width()).whole.moved(down=1 * MM)
+            header = stack((self._title_line(position, area.width()), below, _rule(area.width(), 1.5 * MM)))
+            self._draw(header.moved(area.left(), SIDE_MARGIN))
+            self._draw(content.moved(area.left(), area.top()))
+
+    def finish(self) -> bytes:
+        """Return the PDF."""
+        self._painter.end()
+        return bytes(self._buffer.data().data())
+
+    def _start_page(self, size: QSizeF) -> None:
+        is_landscape = size.width() > size.height()
+        portrait = size.transposed() if is_landscape else size
+        orientation = QPageLayout.Orientation.Landscape if is_landscape else QPageLayout.Orientation.Portrait
+        page_size = QPageSize(portrait / PT, QPageSize.Unit.Point)
+        self._writer.setPageLayout(QPageLayout(page_size, orientation, QMarginsF()))
+        if self._painter.isActive():
+            self._writer.newPage()
+        else:
+            self._painter.begin(self._writer)
+
+    def _title_line(self, position: str, width: float) -> Piece:
+        right = self._texts.html(f'<p align="right">{escape(position)}</p>', width, SMALL_SIZE)
+        room = width - right.natural_width - 3 * MM
+        title = self._one_line(self._title, room, TITLE_SIZE)
+        return overlay(title, right.whole.moved(down=title.height - right.height - 0.3 * MM))
+
+    def _name_line(self, name: str, width: float) -> Piece:
+        """A spare has the same line, for the student to write on."""
+        label = self._texts.html(escape(_("Name:")), width)
+        indent = label.natural_width + 2 * MM
+        line = overlay(label.whole, self._one_line(name, width - indent, BODY_SIZE).moved(indent))
+        return stack((line.moved(down=4.5 * MM), _rule(width, 1 * MM)))
+
+    def _one_line(self, text: str, width: float, size: int) -> Piece:
+        """Return bold text that is made smaller, and then shortened, until it fits."""
+        text = " ".join(text.split())
+        font = print_font(size)
+        font.setWeight(font.Weight.DemiBold)
+        needed = QFontMetricsF(font).horizontalAdvance(text) + 1 * MM
+        font.setPixelSize(max(min(size, int(size * width / needed)), SMALL_SIZE))
+        shown = QFontMetricsF(font).elidedText(text, Qt.TextElideMode.ElideRight, width)
+        html = f'<p dir="ltr" style="white-space: pre"><b>{escape(shown)}</b></p>'
+        return self._texts.html(html, width, font.pixelSize(), text).whole
+
+    def _instruction(self, width: float) -> Piece:
+        lines = (
+            _("Fill the bubble completely, like this: ●. Mark only one, unless you may mark all that apply."),
+            _("To correct a mark, erase it completely, or cross it out and fill another bubble."),
+            _("Do not write on the corner codes."),
+        )
+        return self._texts.html(
+            f'<p align="center">{"<br>".join(map(escape, lines))}</p>', width, SMALL_SIZE
+        ).whole
+
+    def _draw(self, piece: Piece) -> None:
+        for rect, content in piece.placed:
+            match content:
+                case TextSlice():
+                    self._draw_text(rect, content)
+                case Ring():
+                    self._painter.setPen(QPen(Qt.GlobalColor.black, RING_PEN_WIDTH))
+                    radius = round(rect.width() / 2)
+                    self._painter.drawEllipse(QPointF(*_centre(rect)), radius, radius)
+                case RuledLine():
+                    self._painter.setPen(QPen(Qt.GlobalColor.black, RULE_PEN_WIDTH))
+                    self._painter.drawLine(rect.bottomLeft(), rect.bottomRight())
+
+    def _draw_text(self, rect: QRectF, text: TextSlice) -> None:
+        self._painter.save()
+        self._painter.translate(rect.left(), rect.top() - text.top)
+        self._painter.scale(text.scale, text.scale)
+        # Letters may overhang at the sides. Above and below are the other slices.
+        clip = QRectF(
+            -MM, text.top / text.scale, rect.width() / text.scale + 2 * MM, rect.height() / text.scale
+        )
+        if clip.height() < text.document.size().height() - 1:
+            self._painter.setClipRect(clip)
+        self._context.clip = clip
+        text.document.documentLayout().draw(self._painter, self._context)
+        self._painter.restore()
+
+    def _draw_code(self, text: str, corner: Box) -> None:
+        matrix = segno.make_qr(text, version=1, error="m", boost_error=False).matrix
+        path = QPainterPath()
+        for y, row in enumerate(matrix):
+            x = 0
+            for is_dark, modules in groupby(row):
+                length = len(list(modules))
+                if is_dark:
+                    path.addRect(x, y, length, 1)
+                x += length
+        self._painter.save()
+        self._painter.translate(corner.left, corner.top)
+        self._painter.scale(corner.width / len(matrix), corner.height / len(matrix))
+        self._painter.fillPath(path, Qt.GlobalColor.black)
+        self._painter.restore()
+
+
+def _rule(width: float, height: float) -> Piece:
+    return Piece(height, (PlacedContent(QRectF(0, 0, width, height), RuledLine()),))
+
+
+def _corners(size: QSizeF) -> tuple[Box, Box, Box, Box]:
+    right = round(size.width()) - CODE_MARGIN - CODE_SIDE
+    bottom = round(size.height()) - CODE_MARGIN - CODE_SIDE
+    return (
+        Box(CODE_MARGIN, CODE_MARGIN, CODE_SIDE, CODE_SIDE),
+        Box(right, CODE_MARGIN, CODE_SIDE, CODE_SIDE),
+        Box(CODE_MARGIN, bottom, CODE_SIDE, CODE_SIDE),
+        Box(right, bottom, CODE_SIDE, CODE_SIDE),
+    )
+
+
+def _bubble_groups(placed: Sequence[PlacedContent]) -> tuple[BubbleGroup, ...]:
+    rings = defaultdict(list)
+    for rect, content in placed:
+        if isinstance(content, Ring):
+            rings[content.item, content.field].append((content.option, rect))
+    groups = []
+    for rect, crop in placed:
+        if isinstance(crop, BubbleCrop):
+            bubbles = rings[crop.item, crop.field]
+            group = BubbleGroup(
+                question=crop.question,
+                item=crop.item,
+                field=crop.field,
+                is_single=crop.is_single,
+                options=tuple(option for option, _ring in bubbles),
+                centres=tuple(_centre(ring) for _option, ring in bubbles),
+                radius=round(bubbles[0][1].width() / 2),
+                crop=_box(rect, BUBBLE_CROP_MARGIN),
+            )
+            groups.append(group)
+    return tuple(groups)
+
+
+def _written_areas(placed: Sequence[PlacedContent]) -> tuple[WrittenArea, ...]:
+    """Return one area for each question, around all of its room on the page."""
+    areas: dict[WrittenCrop, QRectF] = {}
+    for rect, crop in placed:
+        if isinstance(crop, WrittenCrop):
+            areas[crop] = areas.get(crop, rect).united(rect)
+    return tuple(
+        WrittenArea(crop.question, crop.item, _box(rect, WRITTEN_CROP_MARGIN)) for crop, rect in areas.items()
+    )
+
+
+def _centre(rect: QRectF) -> Point:
+    return round(rect.center().x()), round(rect.center().y())
+
+
+def _box(rect: QRectF, margin: float) -> Box:
+    outer = rect.adjusted(-margin, -margin, margin, margin).toRect()
+    return Box(outer.left(), outer.top(), outer.width(), outer.height())

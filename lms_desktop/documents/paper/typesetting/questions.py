@@ -1,0 +1,361 @@
+"""Arranges questions, their bubbles and their room for writing.
+
+The rings of one field are always in one piece, so that they are read from one page.
+"""
+
+import textwrap
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from html import escape
+from itertools import groupby
+from typing import Final
+
+from PySide6.QtCore import QRectF
+
+from lms_desktop.assessment.items import option_letter, option_text
+from lms_desktop.assessment.prompts import AnswerField, ItemPrompt
+from lms_desktop.assessment.readings import written_rules
+from lms_desktop.assessment.text import item_plain_text
+from lms_desktop.assessment.types.algebraic import Algebraic
+from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
+from lms_desktop.assessment.types.essay import Essay
+from lms_desktop.assessment.types.file_upload import FileUpload
+from lms_desktop.assessment.types.multiple_choice import MultipleChoice
+from lms_desktop.documents.paper.typesetting.pieces import (
+    MM,
+    PT,
+    BubbleCrop,
+    Piece,
+    PieceGroup,
+    PlacedContent,
+    Ring,
+    RuledLine,
+    WrittenCrop,
+    in_rows,
+    overlay,
+    stack,
+)
+from lms_desktop.documents.paper.typesetting.text import (
+    BODY_SIZE,
+    SMALL_SIZE,
+    LaidOutText,
+    TextContext,
+    TextLayouts,
+)
+from lms_desktop.i18n import _, decimal_separator
+
+RADIUS: Final = 2.3 * MM
+CLEARANCE: Final = 2.2 * MM
+"""Kept empty around a ring, so that a crossed-out or circled mark can be recognised."""
+ROW_HEIGHT: Final = 8.1 * MM
+LINE_HEIGHT: Final = 8.5 * MM
+NUMBER_WIDTH: Final = 9 * MM
+LABEL_WIDTH: Final = 11 * MM
+POINTS_WIDTH: Final = 17 * MM
+COLUMN_GAP: Final = 4 * MM
+SPACE: Final = 1 * MM
+MAX_PIECE_HEIGHT: Final = 200 * MM
+"""Fits on any page, below the heading of a continued question."""
+MAX_LABEL_HEIGHT: Final = 60 * MM
+MAX_INTRODUCTION_HEIGHT: Final = 40 * MM
+LINES: Final = {Algebraic.kind(): 2, Essay.kind(): 10, FileUpload.kind(): 10}
+"""The ruled lines for the types that need more than one."""
+MAX_SHEET_COLUMN_HEIGHT: Final = 219 * MM
+"""27 rows, which fit on Letter paper."""
+
+_ESSAY_KINDS: Final = (Essay.kind(), FileUpload.kind())
+_LABEL_SIZE: Final = 9 * PT
+_LEGEND_MIDDLE: Final = 3.1 * MM
+
+
+class QuestionPieces:
+    """Lays out one drawn question. `number` is 0 for a text-only item."""
+
+    def __init__(self, texts: TextLayouts, prompt: ItemPrompt, number: int) -> None:
+        self.prompt = prompt
+        self._texts = texts
+        self._number = number
+        self._context = TextContext(_short_name(prompt.text), prompt.images, number)
+
+    def group(self, width: float, *, with_answers: bool) -> PieceGroup:
+        """Return the question, with its bubbles and ruled lines or else for use with an answer sheet."""
+        indent = NUMBER_WIDTH if self._number else 0
+        text = self._markdown(self.prompt.text, width - indent - (POINTS_WIDTH if self._number else 0))
+        below = [*self._notes(width - indent), *self._fields(width - indent, with_answers)]
+        if self.prompt.attribution:
+            source = self._texts.markdown(self.prompt.attribution, width - indent, self._context, SMALL_SIZE)
+            below += [Piece(SPACE), *source.slices]
+        fits = text.height + sum(piece.height for piece in below) <= MAX_PIECE_HEIGHT
+        pieces = [piece.moved(indent) for piece in (*([text.whole] if fits else text.slices), *below)]
+        continued = Piece(0)
+        if self._number:
+            pieces[0] = overlay(pieces[0], self._heading(text, width))
+            continued = self.continued(width)
+        if text.is_right_to_left:
+            pieces = [piece.mirrored(width) for piece in pieces]
+        return PieceGroup(pieces, continued)
+
+    def continued(self, width: float) -> Piece:
+        """Return the heading of a page on which the question continues."""
+        heading = _("Question {number} (continued)").format(number=self._number)
+        return stack((self._texts.html(f"<b>{escape(heading)}</b>", width).whole, Piece(SPACE)))
+
+    def label(self, index: int) -> str:
+        """Return the printed number of a field, such as "7" or "7.2"."""
+        has_parts = len(self.prompt.fields) > 1 or self.prompt.kind == FillInBlanks.kind()
+        return f"{self._number}.{index + 1}" if has_parts else str(self._number)
+
+    def sheet_cell(self, index: int, width: float) -> Piece:
+        """Return a field as it is on an answer sheet: its number, and its bubbles or ruled lines."""
+        field = self.prompt.fields[index]
+        if not field.options:
+            return self._written_cell(index, width)
+        bubbles = self._bubble_row(index, width - LABEL_WIDTH).moved(LABEL_WIDTH)
+        cell = overlay(self._label(index), bubbles)
+        if field.kind == MultipleChoice.kind():
+            note = self._note(_("Mark all that apply."), width - LABEL_WIDTH).moved(LABEL_WIDTH)
+            cell = stack((note, cell))
+        return cell.cropped(width, self._bubble_crop(index))
+
+    def sheet_lines(self, width: float) -> list[Piece]:
+        """Return the room for an essay on an answer sheet."""
+        line = self._ruled_line(width, LABEL_WIDTH)
+        return [overlay(self._label(0), line), *[line] * (LINES[self.prompt.kind] - 1)]
+
+    def _heading(self, text: LaidOutText, width: float) -> Piece:
+        middle = min(text.first_line_middle, ROW_HEIGHT / 2)
+        number = self._tight(f"<b>{self._number}.</b>")
+        amount = f"{self.prompt.points / 100:g}".replace(".", decimal_separator())
+        unit = _("1 point") if self.prompt.points == 100 else _("{points} points").format(points=amount)
+        points = self._tight(escape(unit), SMALL_SIZE)
+        return overlay(_centred(number, middle), _centred(points, middle).moved(width - points.width))
+
+    def _notes(self, width: float) -> Iterator[Piece]:
+        fields = self.prompt.fields
+        notes = []
+        if self.prompt.kind == MultipleChoice.kind():
+            notes.append(_("Mark all that apply."))
+        elif any(field.label for field in fields):
+            notes.append(_("Choose one letter for each row."))
+        for index, field in enumerate(fields):
+            if rules := written_rules(field):
+                notes.append(f"({self.label(index)}) {rules}" if len(fields) > 1 else rules)
+        return (self._note(note, width) for note in notes)
+
+    def _fields(self, width: float, with_answers: bool) -> Iterator[Piece]:
+        fields = self.prompt.fields
+        if self.prompt.kind == FillInBlanks.kind():
+            yield from self._blanks(width, with_answers)
+        elif any(field.label for field in fields):
+            yield from self._legend(fields[0], width)
+            for index in range(len(fields)):
+                yield from self._labelled_row(index, width, with_answers)
+        elif fields and fields[0].options:
+            yield from self._options(0, width, with_answers)
+        elif fields and with_answers:
+            yield from [self._ruled_line(width)] * LINES.get(self.prompt.kind, 1)
+
+    def _blanks(self, width: float, with_answers: bool) -> Iterator[Piece]:
+        fields = self.prompt.fields
+        for has_options, run in groupby(range(len(fields)), lambda index: bool(fields[index].options)):
+            if has_options:
+                for index in run:
+                    options = self._options(index, width - LABEL_WIDTH, with_answers)
+                    first, *rest = (piece.moved(LABEL_WIDTH) for piece in options)
+                    label = self._label(index, ROW_HEIGHT / 2 if with_answers else _LEGEND_MIDDLE)
+                    yield from (overlay(label, first), *rest)
+            elif with_answers:
+                half = (width - COLUMN_GAP) / 2
+                yield from in_rows([self._written_cell(index, half) for index in run], 2, half + COLUMN_GAP)
+
+    def _options(self, index: int, width: float, with_answers: bool) -> list[Piece]:
+        """Put each bubble beside its option or, if the options need more than a page, below them all."""
+        field = self.prompt.fields[index]
+        if not with_answers:
+            return self._legend(field, width)
+        indent = _bubble_width(field) + CLEARANCE
+        columns, texts = self._option_texts(field, width, indent)
+        cells = []
+        for position, ((option, _source), text) in enumerate(
+            zip(field.displayed_options, texts, strict=True)
+        ):
+            middle = max(text.first_line_middle + SPACE / 2, ROW_HEIGHT / 2)
+            bubble = self._bubble(index, position, option).moved(down=middle - ROW_HEIGHT / 2)
+            beside = text.whole.moved(indent, middle - text.first_line_middle)
+            cells.append(overlay(bubble, stack((beside, Piece(SPACE / 2)))))
+        grid = stack(in_rows(cells, columns, width / columns))
+        if grid.height > MAX_PIECE_HEIGHT:
+            row = self._bubble_row(index, width).cropped(width, self._bubble_crop(index))
+            return [*self._legend(field, width), row]
+        return [grid.cropped(width, self._bubble_crop(index))]
+
+    def _option_texts(self, field: AnswerField, width: float, indent: float) -> tuple[int, list[LaidOutText]]:
+        """Return the most columns in which no option wraps, and the options in display order."""
+        sources = [option_text(field, option) for option, _source in field.displayed_options]
+        widths = [self._markdown(source, width - indent).natural_width + 2 for source in sources]
+        fitting = max(int(width // (indent + max(widths) + COLUMN_GAP)), 1)
+        rows = -(-len(sources) // min(fitting, 5))
+        columns = min(fitting, 4) if rows == 1 and len(sources) < 4 else -(-len(sources) // rows)
+        # At its natural width, right-to-left text stays beside its letter.
+        return columns, [self._markdown(*option) for option in zip(sources, widths, strict=True)]
+
+    def _legend(self, field: AnswerField, width: float) -> list[Piece]:
+        """Return the lettered options, without bubbles."""
+        indent = _letter_width(field) + 2.5 * MM
+        columns, texts = self._option_texts(field, width, indent)
+        options = []
+        for position, text in enumerate(texts):
+            first, *rest = (piece.moved(indent) for piece in text.slices)
+            letter = _centred(self._letter(position), text.first_line_middle)
+            options.append([overlay(letter, first).moved(down=SPACE), *rest])
+        if any(text.height > MAX_PIECE_HEIGHT / 2 for text in texts):
+            return [piece for option in options for piece in option]
+        return in_rows([stack(option) for option in options], columns, width / columns)
+
+    def _labelled_row(self, index: int, width: float, with_answers: bool) -> list[Piece]:
+        """Return a prompt to match or an item to sort, with its bubbles beside it or else below it."""
+        field = self.prompt.fields[index]
+        room = width - LABEL_WIDTH
+        if not with_answers:
+            return self._beside_label(index, self._markdown(field.label, room), _LEGEND_MIDDLE)
+        row_width = len(field.options) * _bubble_pitch(field)
+        widest = max(self._markdown(other.label, room).natural_width for other in self.prompt.fields)
+        text_width = min(widest + 2, room - row_width - COLUMN_GAP)
+        if text_width >= min(widest, room / 3):
+            text = self._markdown(field.label, text_width)
+            if text.height <= MAX_LABEL_HEIGHT:
+                left = LABEL_WIDTH + text_width + COLUMN_GAP
+                bubbles = self._bubble_row(index, row_width).moved(left)
+                row = overlay(stack(self._beside_label(index, text, ROW_HEIGHT / 2)), bubbles)
+                return [row.cropped(left + row_width, self._bubble_crop(index))]
+        pieces = self._beside_label(index, self._markdown(field.label, room), ROW_HEIGHT / 2)
+        last = stack((pieces[-1], self._bubble_row(index, room).moved(LABEL_WIDTH)))
+        return [*pieces[:-1], last.cropped(width, self._bubble_crop(index))]
+
+    def _beside_label(self, index: int, text: LaidOutText, middle: float) -> list[Piece]:
+        first, *rest = (piece.moved(LABEL_WIDTH) for piece in text.slices)
+        first = first.moved(down=max(middle - text.first_line_middle, SPACE / 2))
+        return [overlay(self._label(index, middle), first), *rest]
+
+    def _bubble_row(self, index: int, width: float) -> Piece:
+        field = self.prompt.fields[index]
+        bubbles = [
+            self._bubble(index, position, option)
+            for position, (option, _source) in enumerate(field.displayed_options)
+        ]
+        pitch = _bubble_pitch(field)
+        return stack(in_rows(bubbles, int((width - _bubble_width(field)) // pitch) + 1, pitch))
+
+    def _bubble(self, index: int, position: int, option: int) -> Piece:
+        field = self.prompt.fields[index]
+        letter = self._letter(position)
+        rect = QRectF(_bubble_width(field) - 2 * RADIUS, ROW_HEIGHT / 2 - RADIUS, 2 * RADIUS, 2 * RADIUS)
+        ring = Piece(ROW_HEIGHT, (PlacedContent(rect, Ring(self.prompt.item, index, option)),))
+        return overlay(_centred(letter, ROW_HEIGHT / 2).moved(_letter_width(field) - letter.width), ring)
+
+    def _bubble_crop(self, index: int) -> BubbleCrop:
+        is_single = self.prompt.fields[index].kind != MultipleChoice.kind()
+        return BubbleCrop(self._number, self.prompt.item, index, is_single)
+
+    def _written_cell(self, index: int, width: float) -> Piece:
+        lines = [self._ruled_line(width, LABEL_WIDTH)] * LINES.get(self.prompt.fields[index].kind, 1)
+        return overlay(self._label(index), stack(lines))
+
+    def _ruled_line(self, width: float, indent: float = 0) -> Piece:
+        line = PlacedContent(QRectF(indent, 0, width - indent, LINE_HEIGHT - SPACE), RuledLine())
+        return Piece(LINE_HEIGHT, (line,)).cropped(width, WrittenCrop(self._number, self.prompt.item))
+
+    def _label(self, index: int, middle: float = ROW_HEIGHT / 2) -> Piece:
+        return _centred(self._tight(f"<b>{self.label(index)}</b>", _LABEL_SIZE), middle)
+
+    def _letter(self, position: int) -> LaidOutText:
+        return self._tight(f"<b>{option_letter(position)}</b>", SMALL_SIZE)
+
+    def _note(self, note: str, width: float) -> Piece:
+        text = self._texts.html(f"<i>{escape(note)}</i>", width, SMALL_SIZE, self._context.name)
+        return text.whole.moved(down=SPACE / 2)
+
+    def _tight(self, html: str, size: int = BODY_SIZE) -> LaidOutText:
+        return self._texts.html(html, self._texts.html(html, 100 * MM, size).natural_width + 2, size)
+
+    def _markdown(self, text: str, width: float) -> LaidOutText:
+        return self._texts.markdown(text, width, self._context)
+
+
+def number_questions(texts: TextLayouts, prompts: Sequence[ItemPrompt]) -> list[QuestionPieces]:
+    """Number the prompts of a draw from 1, except for text-only items."""
+    questions = []
+    number = 0
+    for prompt in prompts:
+        number += bool(prompt.fields)
+        questions.append(QuestionPieces(texts, prompt, number if prompt.fields else 0))
+    return questions
+
+
+def question_groups(
+    questions: Sequence[QuestionPieces], width: float, *, with_answers: bool
+) -> list[PieceGroup]:
+    """Lay out a draw. A short text-only item stays with the question that it introduces."""
+    groups: list[PieceGroup] = []
+    is_introduced = False
+    for question in questions:
+        group = question.group(width, with_answers=with_answers)
+        if is_introduced and groups[-1].height + group.height <= MAX_PIECE_HEIGHT:
+            group = group._replace(pieces=[*groups.pop().pieces, Piece(3 * SPACE), *group.pieces])
+        groups.append(group)
+        is_introduced = not question.prompt.fields and group.height <= MAX_INTRODUCTION_HEIGHT
+    return groups
+
+
+def answer_sheet_groups(
+    questions: Sequence[QuestionPieces], width: float, columns: int
+) -> Iterator[PieceGroup]:
+    """Lay out an answer sheet in the order of the questions. Essays interrupt the columns."""
+    pitch = (width + COLUMN_GAP) / columns
+    for is_essay, run in groupby(questions, lambda question: question.prompt.kind in _ESSAY_KINDS):
+        if is_essay:
+            yield from (PieceGroup(question.sheet_lines(width)) for question in run)
+            continue
+        cells = [
+            question.sheet_cell(index, pitch - COLUMN_GAP)
+            for question in run
+            for index in range(len(question.prompt.fields))
+        ]
+        while cells:
+            height = min(
+                max(sum(cell.height for cell in cells) / columns, ROW_HEIGHT), MAX_SHEET_COLUMN_HEIGHT
+            )
+            filled = [_take_column(cells, height).moved(column * pitch) for column in range(columns)]
+            yield PieceGroup([overlay(*filled)])
+
+
+def _take_column(cells: list[Piece], height: float) -> Piece:
+    """Remove cells from the start of the list, until they reach the height or would overflow the page."""
+    column: list[Piece] = []
+    top = 0.0
+    while cells and top < height - 1 and (not column or top + cells[0].height <= MAX_SHEET_COLUMN_HEIGHT):
+        top += cells[0].height
+        column.append(cells.pop(0))
+    return stack(column)
+
+
+def _centred(text: LaidOutText, middle: float) -> Piece:
+    return text.whole.moved(down=max(middle - text.height / 2, 0))
+
+
+def _letter_width(field: AnswerField) -> float:
+    return 2.6 * MM * len(option_letter(len(field.options) - 1))
+
+
+def _bubble_width(field: AnswerField) -> float:
+    return _letter_width(field) + CLEARANCE + 2 * RADIUS
+
+
+def _bubble_pitch(field: AnswerField) -> float:
+    """A letter is nearer to its own ring than to the one before."""
+    return _bubble_width(field) + 3.4 * MM
+
+
+@lru_cache(maxsize=5_000)
+def _short_name(text: str) -> str:
+    return textwrap.shorten(BLANK_MARKER.sub("____", item_plain_text(text)), 60, placeholder="…")

@@ -1,0 +1,269 @@
+"""Lays out question text with Qt, which shapes every script, and records what cannot be printed.
+
+Each picture and formula is one `QPixmap`, so the PDF stores it once however many copies show it.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from functools import cached_property, lru_cache
+from html import escape
+from itertools import pairwise
+from typing import Final, NamedTuple
+from xml.etree import ElementTree
+
+from PySide6.QtCore import QRectF, Qt, QUrl
+from PySide6.QtGui import QBitmap, QFont, QFontMetricsF, QImage, QPainter, QPixmap, QTextDocument, QTextOption
+
+from lms_desktop.assessment.prompts import ItemImage
+from lms_desktop.assessment.text import item_html
+from lms_desktop.assessment.types.blanks import BLANK_MARKER
+from lms_desktop.documents.images import FORMATS, normalize_image
+from lms_desktop.documents.paper.typesetting.pieces import MM, PT, Piece, PlacedContent, TextSlice
+from lms_desktop.documents.preview.content import AttachedImage, CodeBlock, Embed, Formula, Markup, is_svg
+from lms_desktop.documents.preview.formulas import missing_formula_glyphs, typeset_formula
+from lms_desktop.documents.preview.image_render import open_image
+from lms_desktop.documents.preview.sanitizer import render_html
+from lms_desktop.documents.preview.svg import rasterize_svg
+from lms_desktop.documents.typeset import TEXT_FONTS, find_missing_glyphs, load_fonts
+from lms_desktop.i18n import _
+
+BODY_SIZE: Final = 10 * PT
+SMALL_SIZE: Final = 8 * PT
+FORMULA_SIZE: Final = 11 * PT  # its font has smaller letters
+FORMULA_PX: Final = 144  # per em, which is about 940 dpi
+CSS_PIXEL: Final = PT * 72 / 96
+SVG_ZOOM: Final = 4
+MAX_PICTURE_PIXELS: Final = 1_500_000
+MAX_PICTURE_HEIGHT: Final = 100 * MM
+MIN_SLICE_HEIGHT: Final = 12 * MM
+MAX_SLICE_HEIGHT: Final = 180 * MM
+
+_STYLE: Final = """
+    p, ul, ol, dl, pre, blockquote, table, h1, h2, h3, h4, h5, h6 { margin-top: 35px; margin-bottom: 35px; }
+    h1, h2, h3 { font-size: 115px; }
+    h4, h5, h6 { font-size: 100px; }
+    blockquote, dd { margin-left: 170px; margin-right: 0; }
+    pre, code { font-family: 'DejaVu Sans Mono'; font-size: 88px; }
+    pre { white-space: pre-wrap; margin-left: 85px; }
+    b, strong, th, h1, h2, h3, h4, h5, h6 { font-weight: 600; }
+    a { color: black; }
+    table { border-collapse: collapse; }
+    td, th { border: 5px solid black; padding: 18px 45px; }
+"""
+
+
+class LaidOutText:
+    """Rich text at its final width. Text that cannot wrap to that width is scaled down."""
+
+    def __init__(self, document: QTextDocument, width: float) -> None:
+        document.setTextWidth(width)
+        self._document = document
+        self._scale = min(width / document.size().width(), 1.0)
+        self.width = width
+        self.natural_width = min(document.idealWidth(), width)
+        self.height = document.size().height() * self._scale
+        self.is_right_to_left = document.firstBlock().textDirection() == Qt.LayoutDirection.RightToLeft
+
+    @cached_property
+    def whole(self) -> Piece:
+        return self._slice(0, self.height)
+
+    @cached_property
+    def slices(self) -> list[Piece]:
+        """The text cut between its lines, so that it can continue on the next page."""
+        cuts = [0.0]
+        for gap in (*self._gaps(), self.height):
+            while gap - cuts[-1] > MAX_SLICE_HEIGHT:
+                cuts.append(cuts[-1] + MAX_SLICE_HEIGHT)
+            if min(gap - cuts[-1], self.height - gap) >= MIN_SLICE_HEIGHT:
+                cuts.append(gap)
+        return [self._slice(top, bottom) for top, bottom in pairwise((*cuts, self.height))]
+
+    @cached_property
+    def first_line_middle(self) -> float:
+        """Where a label beside the text belongs."""
+        top, bottom = min(self._lines(), default=(0, self.height))
+        return (top + bottom) / 2
+
+    def _slice(self, top: float, bottom: float) -> Piece:
+        rect = QRectF(0, 0, self.width, bottom - top)
+        return Piece(bottom - top, (PlacedContent(rect, TextSlice(self._document, top, self._scale)),))
+
+    def _lines(self) -> Iterator[tuple[float, float]]:
+        block = self._document.begin()
+        while block.isValid():
+            top = self._document.documentLayout().blockBoundingRect(block).top()
+            for line in map(block.layout().lineAt, range(block.layout().lineCount())):
+                yield (top + line.y()) * self._scale, (top + line.y() + line.height()) * self._scale
+            block = block.next()
+
+    def _gaps(self) -> Iterator[float]:
+        """Yield the heights that no line crosses. In a table, lines are also side by side."""
+        reached = 0.0
+        for top, bottom in sorted(self._lines()):
+            if top >= reached - 1:
+                yield (reached + top) / 2
+            reached = max(reached, bottom)
+
+
+class TextContext(NamedTuple):
+    """What a text belongs to.
+
+    Attributes:
+        name: Identifies it in warnings.
+        images: The pictures that it may show.
+        number: The number of its question, which labels the blanks.
+    """
+
+    name: str = ""
+    images: Sequence[ItemImage] = ()
+    number: int = 0
+
+
+class _Picture(NamedTuple):
+    pixmap: QPixmap
+    width: float
+
+
+class TextLayouts:
+    """Lays out and caches the texts of one print run."""
+
+    def __init__(self) -> None:
+        load_fonts(
+            "DejaVuSans-Bold.ttf", "NotoSansDevanagari-Regular.ttf", "Inter-Regular.otf", "Inter-SemiBold.otf"
+        )
+        self.warnings: dict[str, None] = {}
+        self._pictures: dict[str | Formula, _Picture | None] = {}
+        self._resources: dict[int, QPixmap] = {}
+        self._parse = lru_cache(5_000)(_parse)
+        self._missing_glyphs = lru_cache(5_000)(lambda text: find_missing_glyphs(text, code=False))
+        self._lay_out = lru_cache(3_000)(self._new_layout)
+
+    def markdown(self, text: str, width: float, context: TextContext, size: int = BODY_SIZE) -> LaidOutText:
+        """Lay out the text of a question or an option."""
+        markup, is_truncated = self._parse(text)
+        if is_truncated:
+            self._warn(context.name, _("The text is too long, so its end was left out."))
+        html = re.sub(
+            r"<embed (\d+)>", lambda tag: self._embed(markup.embeds[int(tag[1])], width, context), markup.html
+        )
+        html = BLANK_MARKER.sub(lambda blank: f"__<b>{context.number}.{blank[1]}</b>__", html)
+        return self.html(html, width, size, context.name)
+
+    def html(self, html: str, width: float, size: int = BODY_SIZE, name: str = "") -> LaidOutText:
+        """Lay out trusted HTML. `name` identifies it in warnings."""
+        if not html.isascii():
+            self._warn_of_glyphs(name, self._missing_glyphs(html))
+        return self._lay_out(html, width, size)
+
+    def _new_layout(self, html: str, width: float, size: int) -> LaidOutText:
+        document = QTextDocument()
+        document.setDefaultFont(print_font(size))
+        option = QTextOption()
+        option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
+        option.setUseDesignMetrics(True)
+        option.setTabStopDistance(2 * size)
+        document.setDefaultTextOption(option)
+        document.setDocumentMargin(0)
+        document.setIndentWidth(7 * MM)
+        document.setDefaultStyleSheet(_STYLE)
+        for index in re.findall(r'<img src="picture:(\d+)"', html):
+            kind = QTextDocument.ResourceType.ImageResource.value
+            document.addResource(kind, QUrl(f"picture:{index}"), self._resources[int(index)])
+        document.setHtml(html)
+        return LaidOutText(document, width)
+
+    def _embed(self, embed: Embed, width: float, context: TextContext) -> str:
+        match embed:
+            case CodeBlock(text):
+                return escape(text)
+            case Formula(text) if BLANK_MARKER.search(text):
+                return escape(text)
+            case Formula(text):
+                return self._formula(embed, width, context.name)
+            case AttachedImage() if picture := self._picture(embed.path, context.images):
+                return self._image_html(picture, min(embed.width * CSS_PIXEL or picture.width, width))
+        description = getattr(embed, "description", "")
+        self._warn(context.name, _("A picture or recording cannot be printed."))
+        return f"<i>[{escape(description or _('Not printed'))}]</i>"
+
+    def _formula(self, formula: Formula, width: float, name: str) -> str:
+        if formula not in self._pictures:
+            self._pictures[formula] = _draw_formula(formula)
+        picture = self._pictures[formula]
+        if picture is None:
+            self._warn(name, _("A formula is not valid, so its source was printed."))
+            return escape(formula.text)
+        self._warn_of_glyphs(name, missing_formula_glyphs(formula))
+        return self._image_html(picture, min(picture.width, width))
+
+    def _picture(self, name: str, images: Sequence[ItemImage]) -> _Picture | None:
+        if name not in self._pictures:
+            files = [image.data for image in images if image.name == name]
+            if not files:
+                return None
+            self._pictures[name] = _decode_picture(files[0])
+        return self._pictures[name]
+
+    def _image_html(self, picture: _Picture, width: float) -> str:
+        proportion = picture.pixmap.height() / picture.pixmap.width()
+        width = min(width, MAX_PICTURE_HEIGHT / proportion)
+        key = picture.pixmap.cacheKey()
+        self._resources[key] = picture.pixmap
+        size = f'width="{max(int(width), 1)}" height="{max(round(width * proportion), 1)}"'
+        return f'<img src="picture:{key}" {size} style="vertical-align: middle">'
+
+    def _warn_of_glyphs(self, name: str, missing: str) -> None:
+        if missing:
+            self._warn(name, _("No font has these characters: {characters}").format(characters=missing[:40]))
+
+    def _warn(self, name: str, problem: str) -> None:
+        self.warnings[_("“{name}”: {problem}").format(name=name, problem=problem) if name else problem] = None
+
+
+def print_font(size: int) -> QFont:
+    """Return the font of printed tests. `size` is in tenths of a point."""
+    font = QFont(["Inter", *TEXT_FONTS, "Noto Sans Devanagari"])
+    font.setPixelSize(size)
+    font.setHintingPreference(QFont.HintingPreference.PreferNoHinting)
+    font.setFeature(QFont.Tag("calt"), 0)  # Inter would turn "->" into an arrow, and "3x9" into a product
+    return font
+
+
+def _parse(text: str) -> tuple[Markup, bool]:
+    content = render_html(item_html(text), lambda _url: None, find_tex=False)
+    markup = content.parts[0]
+    assert isinstance(markup, Markup)
+    return markup, content.is_truncated
+
+
+def _draw_formula(formula: Formula) -> _Picture | None:
+    """Return a black-and-white image, which printers do not halftone, padded to sit on the baseline."""
+    drawn = typeset_formula(formula, FORMULA_PX)
+    if drawn is None:
+        return None
+    pixels_per_em = drawn.height / (drawn.ascent + drawn.descent)
+    # Qt puts the middle of an image a quarter of the x-height above the baseline.
+    middle = QFontMetricsF(print_font(BODY_SIZE)).xHeight() / 4 / FORMULA_SIZE
+    above = drawn.ascent - middle
+    half = max(above, drawn.descent + middle)
+    image = QImage(drawn.width, round(2 * half * pixels_per_em), QImage.Format.Format_RGB32)
+    image.fill(Qt.GlobalColor.white)
+    ink = QImage(drawn.alpha, drawn.width, drawn.height, drawn.width, QImage.Format.Format_Alpha8)
+    with QPainter(image) as painter:
+        painter.drawImage(0, round((half - above) * pixels_per_em), ink)
+    bitmap = QBitmap.fromImage(image, Qt.ImageConversionFlag.ThresholdDither)
+    return _Picture(QPixmap(bitmap), drawn.width / pixels_per_em * FORMULA_SIZE)
+
+
+def _decode_picture(data: bytes) -> _Picture | None:
+    try:
+        if is_svg(data):
+            image = rasterize_svg(ElementTree.fromstring(data), MAX_PICTURE_PIXELS, zoom=SVG_ZOOM)
+            return _Picture(QPixmap.fromImage(image), image.width() / SVG_ZOOM * CSS_PIXEL)
+        decoded = normalize_image(open_image(data, FORMATS), MAX_PICTURE_PIXELS)
+    except Exception:  # a malicious file can make a decoder raise anything
+        return None
+    pixels = decoded.tobytes()
+    image = QImage(pixels, decoded.width, decoded.height, 3 * decoded.width, QImage.Format.Format_RGB888)
+    return _Picture(QPixmap.fromImage(image), decoded.width * CSS_PIXEL)
