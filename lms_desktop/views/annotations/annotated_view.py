@@ -1,4 +1,4 @@
-"""A file viewer that shows a submission's annotations in place."""
+"""A file viewer that shows the annotations of a submission or script in place."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.annotations import Annotation, number_annotations
 from lms_desktop.client.files.annotated_pdf import export_annotated_pdf
+from lms_desktop.client.paper.annotations import SCRIPT_FILE, ScriptGeometry
+from lms_desktop.client.paper.documents import ScriptDocument
 from lms_desktop.i18n import _
 from lms_desktop.views.annotations.comments import AnnotationList, CommentCard
 from lms_desktop.views.annotations.layers import AnnotationLayer, LineLayer, PageLayer
@@ -25,11 +27,12 @@ class AnnotatedView(QWidget):
     """Wraps a `FileView` with an annotation layer, a comment card and a list that starts hidden.
 
     Args:
-        open_file: Shows the submission's file with this name.
+        open_file: Shows the submission's file with this name. A script, which is one file, needs none.
         editable: Whether the card can be edited. `AnnotationEditor` does the editing.
 
     Attributes:
         layer: The open file's layer, or None if its type cannot be annotated.
+        script: Places the stored annotations of the open file, if it is a script.
         selected: The annotation in the card. A new comment exists only here until it has text.
     """
 
@@ -40,7 +43,7 @@ class AnnotatedView(QWidget):
         self,
         file: FileView,
         tasks: TaskScope,
-        open_file: Callable[[str], Awaitable[None]],
+        open_file: Callable[[str], Awaitable[None]] | None = None,
         *,
         editable: bool = False,
     ) -> None:
@@ -50,6 +53,7 @@ class AnnotatedView(QWidget):
         self.annotations: Sequence[Annotation] = ()
         self.selected: Annotation | None = None
         self.layer: AnnotationLayer | None = None
+        self.script: ScriptGeometry | None = None
         self.list = AnnotationList()
         self.list.hide()
         self.list.chosen.connect(lambda annotation: tasks.start(self._choose(annotation), key="open"))
@@ -59,6 +63,13 @@ class AnnotatedView(QWidget):
         self._page_layer = PageLayer(file.reader.view)
         self._connect(self._page_layer)
         file.file_changed.connect(self._on_file_changed)
+
+    async def show_script(self, document: ScriptDocument, name: str) -> None:
+        """Open a script. `name`, without an extension, is for saved copies."""
+        await self.file.show_file(SCRIPT_FILE, document.pdf, f"{name}.pdf")
+        if self.file.page_sizes:
+            self.script = document.geometry(self.file.page_sizes)
+            self.layer_changed.emit()
 
     def set_annotations(self, annotations: Sequence[Annotation]) -> None:
         """Set the annotations of all files of the displayed submission."""
@@ -83,7 +94,7 @@ class AnnotatedView(QWidget):
 
     async def open_file_of(self, annotation: Annotation) -> None:
         """Open the annotation's file, also inside an archive."""
-        if self.file.path != annotation.path:
+        if self.file.path != annotation.path and self._open_file is not None:
             await self._open_file(annotation.path[0])
             for name in annotation.path[1:]:
                 await self.file.open_member(name)
@@ -122,6 +133,7 @@ class AnnotatedView(QWidget):
         layer.moved.connect(self._place_card)
 
     def _on_file_changed(self) -> None:
+        self.script = None
         self._page_layer.cancel_drawing()
         self.layer = self._page_layer if self.file.reader.pages else None
         if isinstance(self.file.view, TextView):

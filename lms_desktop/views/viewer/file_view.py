@@ -95,6 +95,8 @@ class FileView(QWidget):
         """Turns a file name into the text that is displayed for it."""
         self.media_tools_slot: QWidget | None = None
         """Holds the tools while a recording is shown, instead of a row above it."""
+        self.page_sizes: Sequence[tuple[float, float]] = ()
+        """Of the latest file that was decoded, in points and before the user rotates it."""
         self._tasks = tasks
         self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
         self._document: PreviewDocument | None = None  # set only for unpaginated content
@@ -286,6 +288,7 @@ class FileView(QWidget):
             self.close_file(_("Preparing the preview ..."))
         document, result = await self._load(files[-1])
         self._open_files = files
+        self.page_sizes = () if result.problem else result.sizes
         if result.content is None:
             self.reader.show_document(document, result)
             self._switch_to(self.reader, self.reader.view, self._pdf_tools_slot)
