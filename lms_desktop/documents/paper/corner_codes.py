@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 import numpy as np
+import segno
 import zxingcpp
 from PIL import Image, ImageFilter
 
@@ -96,7 +97,19 @@ def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> 
         if parsed := PageCode.parse(barcode.text):
             position = barcode.position
             points = (position.top_left, position.top_right, position.bottom_right, position.bottom_left)
-            yield FoundCode(*parsed, scale * np.array([(point.x, point.y) for point in points], float))
+            outline = np.array([(point.x, point.y) for point in points], float)
+            yield FoundCode(*parsed, scale * _in_printed_order(outline, barcode, image))
+
+
+def _in_printed_order(outline: np.ndarray, barcode: zxingcpp.Barcode, image: Image.Image) -> np.ndarray:
+    """zxing-cpp exchanges two corners of a mirrored code without saying so. Compare it with the original."""
+    details = barcode.extra
+    original = segno.make_qr(barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False)
+    is_dark = np.array(original.matrix, bool)
+    quad = outline[[0, 3, 2, 1]].ravel().tolist()
+    modules = np.asarray(image.transform(is_dark.shape, Image.Transform.QUAD, quad, Image.Resampling.BILINEAR))
+    is_transposed = modules[is_dark.T].mean() < modules[is_dark].mean()
+    return outline[[0, 3, 2, 1]] if is_transposed else outline
 
 
 def _is_same(code: FoundCode, other: FoundCode) -> bool:
