@@ -71,7 +71,12 @@ class Pen:
         self._width = rng.uniform(0.17, 0.26)  # in radii: 0.4 to 0.6 mm
 
     def mark(
-        self, image: Image.Image, page: PrintedPage, group: BubbleGroup, position: int, mark: Mark | None = None
+        self,
+        image: Image.Image,
+        page: PrintedPage,
+        group: BubbleGroup,
+        position: int,
+        mark: Mark | None = None,
     ) -> None:
         """Draw on one bubble of `image`, which shows exactly `page`."""
         mark = mark or self.habit
@@ -89,7 +94,9 @@ class Pen:
         else:
             self._draw(image, place, self._strokes(mark), darkness)
 
-    def scribble(self, image: Image.Image, page: PrintedPage, box: Box, darkness: float | None = None) -> None:
+    def scribble(
+        self, image: Image.Image, page: PrintedPage, box: Box, darkness: float | None = None
+    ) -> None:
         """Write a line of loops in `box`."""
         scale = image.width / page.width
         left = (box.left + 0.15 * box.width) * scale
@@ -143,7 +150,9 @@ class Pen:
         for stroke in strokes:
             points = [(centre_x + dx * unit, centre_y + dy * unit) for dx, dy in stroke]
             ImageDraw.Draw(layer).line(points, 255, round(self._width * unit))
-        cover = np.asarray(layer.reduce(_OVERSAMPLING).filter(ImageFilter.GaussianBlur(smudge * radius))) / 255
+        cover = (
+            np.asarray(layer.reduce(_OVERSAMPLING).filter(ImageFilter.GaussianBlur(smudge * radius))) / 255
+        )
         grain = _generator(self._rng).uniform(0.8, 1.1, cover.shape)
         area = (round(x) - half, round(y) - half, round(x) + half, round(y) + half)
         image.paste(_to_image(np.asarray(image.crop(area)) * (1 - cover * grain * darkness)), area)
@@ -232,7 +241,9 @@ def scan(image: Image.Image, rng: random.Random, *, skew: float = 1.5, noise: fl
     return add_noise(fed.point(lambda level: black + level * (white - black) / 255), rng, noise)
 
 
-def photograph(image: Image.Image, rng: random.Random, *, tilt: float = 0.05, size: int = 2400) -> Image.Image:
+def photograph(
+    image: Image.Image, rng: random.Random, *, tilt: float = 0.05, size: int = 2400
+) -> Image.Image:
     """Return an "RGB" photo of a page on a table, with perspective, a shadow, blur and noise.
 
     Args:
@@ -247,7 +258,9 @@ def photograph(image: Image.Image, rng: random.Random, *, tilt: float = 0.05, si
         rows += [[x, y, 1, 0, 0, 0, -u * x, -u * y], [0, 0, 0, x, y, 1, -v * x, -v * y]]
     mapping = np.linalg.solve(rows, (corners * image.size).ravel()).tolist()
     table = rng.randint(40, 150)
-    seen = image.transform(frame, Image.Transform.PERSPECTIVE, mapping, Image.Resampling.BILINEAR, fillcolor=table)
+    seen = image.transform(
+        frame, Image.Transform.PERSPECTIVE, mapping, Image.Resampling.BILINEAR, fillcolor=table
+    )
     lit = shade(seen.point(lambda level: 25 + level * 0.8), rng)
     grey = add_noise(lit.filter(ImageFilter.GaussianBlur(rng.uniform(0.5, 1.2))), rng, 4)
     return ImageOps.colorize(grey, "black", (255, 246, 228))

@@ -104,10 +104,14 @@ def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> 
 def _in_printed_order(outline: np.ndarray, barcode: zxingcpp.Barcode, image: Image.Image) -> np.ndarray:
     """zxing-cpp exchanges two corners of a mirrored code without saying so. Compare it with the original."""
     details = barcode.extra
-    original = segno.make_qr(barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False)
+    original = segno.make_qr(
+        barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False
+    )
     is_dark = np.array(original.matrix, bool)
     quad = outline[[0, 3, 2, 1]].ravel().tolist()
-    modules = np.asarray(image.transform(is_dark.shape, Image.Transform.QUAD, quad, Image.Resampling.BILINEAR))
+    modules = np.asarray(
+        image.transform(is_dark.shape, Image.Transform.QUAD, quad, Image.Resampling.BILINEAR)
+    )
     is_transposed = modules[is_dark.T].mean() < modules[is_dark].mean()
     return outline[[0, 3, 2, 1]] if is_transposed else outline
 
