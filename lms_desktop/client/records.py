@@ -71,6 +71,7 @@ async def save_record(  # noqa: PLR0913
     replaces: int | None = None,
     release: bool = False,
     linked_blobs: Mapping[bytes, int] | None = None,
+    parts: tuple[int, ...] = (),
     wait_s: float | None = None,
 ) -> WriteResult:
     """Save a new version of a record.
@@ -81,7 +82,7 @@ async def save_record(  # noqa: PLR0913
     Args:
         replaces: The version that the user edited. If another has superseded it, this one is flagged.
         release: Let `student` read it at once.
-        linked_blobs: Sizes in bytes by manifest. See `RecordSave`.
+        linked_blobs: Sizes in bytes by manifest. See `RecordSave`, as for `parts`.
         wait_s: See `Session.send`.
 
     Raises:
@@ -111,7 +112,7 @@ async def save_record(  # noqa: PLR0913
     )
 
     def build(command_id: CommandRef) -> RecordSave:
-        return replace(encrypt(command_id), edited_at=edited_at)
+        return replace(encrypt(command_id), edited_at=edited_at, parts=parts)
 
     blob = _attached_blob(content)
     if blob is None:

@@ -171,6 +171,10 @@ class Outcome(IntEnum):
     TOO_MANY_RECORDS = 300
     REGRADES_CLOSED = 301
 
+    # Scanned pages.
+    PILE_FULL = 610
+    PAGE_MOVED = 611
+
     @property
     def message(self) -> str:
         """A localised explanation of what went wrong and what to do."""
@@ -377,6 +381,8 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.TOO_MANY_LESSON_SAVES: N_(
         "This lesson has been changed too many times. Add another lesson on that day instead."
     ),
+    Outcome.PILE_FULL: N_("This assignment cannot hold more scanned pages. Use another one for the rest."),
+    Outcome.PAGE_MOVED: N_("A colleague has just moved a page of this script. Check it and confirm again."),
     Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
     Outcome.DEVICE_NOT_ALLOWED: N_(
         "This way of signing in is turned off for you. Use your passphrase at school."

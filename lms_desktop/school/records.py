@@ -77,6 +77,7 @@ from lms_desktop.wire import Record, Since
 
 MAX_RECORDS_PER_COMMAND = 300
 MAX_LINKED_BLOBS = 1_800
+MAX_RECORD_PARTS = 120
 
 
 class Writers(Enum):
@@ -230,6 +231,7 @@ class RecordSave(Command):
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
         edited_at: When it was edited. It is dropped if its author's later edit arrived first.
         embargo: The `embargo_id` of a draft's secret, with which ``disclosed_key`` is masked.
+        parts: The IDs of what this version contains, for rules that must know: a script's pages.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -248,6 +250,7 @@ class RecordSave(Command):
     linked_bytes: Annotated[int, Meta(ge=0, le=limits.STUDENT_QUOTA_BYTES)] = 0
     edited_at: Timestamp | None = None
     embargo: Annotated[Number | None, Since(2)] = None
+    parts: Annotated[tuple[Number, ...], length_range(0, MAX_RECORD_PARTS), Since(2)] = ()
 
     @property
     def address(self) -> RecordAddress:
@@ -322,6 +325,11 @@ CREATE TABLE IF NOT EXISTS school_linked_blobs (
     manifest BLOB NOT NULL,
     PRIMARY KEY (position, manifest)
 ) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_record_parts (
+    item INTEGER NOT NULL,
+    part INTEGER NOT NULL,
+    PRIMARY KEY (item, part)
+) WITHOUT ROWID;
 """)
 _IN_SCOPE = "d.type = ? AND d.course = ? AND d.assignment = ? AND d.student = ?"
 
@@ -387,7 +395,23 @@ def _delete_version(db: Database, item: int) -> None:
     position = "SELECT position FROM school_records WHERE item = ?"
     db.execute(f"DELETE FROM school_linked_blobs WHERE position = ({position})", (item,))
     db.execute("DELETE FROM school_records WHERE item = ?", (item,))
+    db.execute("DELETE FROM school_record_parts WHERE item = ?", (item,))
     discard_item(db, item)
+
+
+def delete_versions_with_part(db: Database, record_type: str, address: RecordAddress, part: int) -> list[int]:
+    """Delete the versions of a record that list `part`, and return the IDs of all that were deleted.
+
+    Earlier versions that were never released go too, so that none of them becomes the newest again.
+    """
+    deleted: list[int] = []
+    for version in _list_versions(db, record_type, address):
+        sql = "SELECT 1 FROM school_record_parts WHERE item = ? AND part = ?"
+        has_part = db.execute(sql, (version.item, part)).fetchone() is not None
+        if has_part or (deleted and not version.is_released):
+            _delete_version(db, version.item)
+            deleted.append(version.item)
+    return deleted
 
 
 def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, ctx: CommandContext) -> None:
@@ -535,6 +559,8 @@ def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -
     )
     links = [(ctx.index, manifest) for manifest in command.linked_blobs]
     db.executemany("INSERT OR IGNORE INTO school_linked_blobs VALUES (?, ?)", links)
+    parts = [(item, part) for part in command.parts]
+    db.executemany("INSERT OR IGNORE INTO school_record_parts VALUES (?, ?)", parts)
     _prune_versions(db, policy, earlier, is_released=is_released)
     return RuleResult(
         (item, conflicting),

@@ -104,6 +104,7 @@ from lms_desktop.school.messages.threads import (
     ThreadResolve,
 )
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.paper.placements import PageEdit, PileEdit
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.people import (
     InvitationAccept,
@@ -264,6 +265,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     SubmissionDismiss: STAFF_OF_THE_STUDENT,
     RejectionSeen: STUDENT,
     RecordSeen: STUDENT,
+    PileEdit: STAFF,
     UnsentWorkReport: STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
     RegradeWindowSet: STAFF,
@@ -476,6 +478,7 @@ def _build_scenario() -> Scenario:
         RecordShare(course, (SharedKey(mark, classroom.ann, WrappedKey(1, b"student")),)),
         RecordDelete(course, (mark,)),
         RecordSeen(mark),
+        PileEdit(assignment, (PageEdit(1, student=classroom.ann),)),
         GradeFile(assignment, classroom.ann, seed("returned"), 54_321),
         world.make_recovery(epoch=3),
         SchoolEdit("Hill School", "Europe/Paris"),

@@ -14,6 +14,7 @@ from lms_desktop.school.gradebook import gradebook
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
 from lms_desktop.school.messages import threads
+from lms_desktop.school.paper import placements
 from lms_desktop.school.quizzes import quizzes
 from lms_desktop.school.report_cards import cards, term_reports, tutor_groups
 from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
@@ -38,6 +39,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (threads.list_unread_replies, (1,)),
     (attendance.list_lesson_changes, (1, 1, 2)),
     (attendance.list_attendees, (1,)),
+    (placements.list_placements, (1,)),
     (attendance.list_last_lessons, (1, 1)),
     (topics.list_topics, (1, 1)),
     (keys.list_topic_keys, (1, 1)),

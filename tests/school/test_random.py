@@ -133,6 +133,7 @@ class CommandFuzzer:
         if kind is str:
             known = {
                 "zone": ZONE,
+                "run": "TESTRUN001",
                 "url": "https://home.example.org",
                 "page_url": "",
                 "host": "10.0.0.1",

@@ -59,6 +59,7 @@ async def save_script(
         student=student,
         replaces=replaces,
         linked_blobs={page.image.manifest: encrypted_size(page.image.size) for page in script.pages},
+        parts=tuple(page.id for page in script.pages),
         wait_s=wait_s,
     )
 

@@ -56,6 +56,8 @@ from lms_desktop.school.grading.grades import (
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.paper.placements import UNASSIGNED, PileEdit
+from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.schema import Command, Trait, remap_ids
@@ -245,6 +247,8 @@ class _Restorer:
                 return await self._rebuild_record(change, command, plaintext, command_id)
             case RecordShare():
                 return await self._rebuild_share(change, command)
+            case PileEdit():
+                return _without_lost_students(command, change.details.first_new_person)
             case Override():
                 return await self._rebuild_override(
                     self._remap(change.course), command, plaintext, command_id
@@ -313,6 +317,10 @@ class _Restorer:
         if isinstance(content, LessonChange):  # The numbers of lost accounts may have been reassigned.
             marks = tuple(each for each in content.marks if each.student < change.details.first_new_person)
             content = replace(content, marks=marks)
+        elif isinstance(content, PrintRun):
+            first_new = change.details.first_new_person
+            students = tuple(student if student < first_new else SPARE for student in content.students)
+            content = replace(content, students=students)
         release = command.content.student is not None
         build = await prepare_save(
             self._session,
@@ -323,7 +331,7 @@ class _Restorer:
             linked_blobs=command.linked_blobs,
             linked_bytes=command.linked_bytes,
         )
-        return build(command_id)
+        return replace(build(command_id), parts=command.parts)
 
     async def _rebuild_share(self, change: LostChange, command: RecordShare) -> Command:
         """Share again with the people who still exist. The rewrapper looks after groups."""
@@ -394,6 +402,15 @@ class _Restorer:
             return None
         await fetch_blob(self._session.link, blob.manifest)
         return blob.manifest
+
+
+def _without_lost_students(command: PileEdit, first_new_person: int) -> PileEdit:
+    """Leave the pages of lost accounts unassigned, because their numbers may have been reassigned."""
+    edits = (
+        replace(edit, student=UNASSIGNED) if (edit.student or 0) >= first_new_person else edit
+        for edit in command.edits
+    )
+    return replace(command, edits=tuple(edits))
 
 
 def _ended_draft(command: Command) -> int | None:

@@ -16,6 +16,7 @@ from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFil
 from lms_desktop.school.home_access.devices import DeviceGrant, ended_grant_entries
 from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.paper.placements import STUDENT_SCANS_SQL
 from lms_desktop.school.people.erasures import (
     erasure_mark,
     schedule_erasure,
@@ -162,6 +163,7 @@ _UNERASED_CONTENT = """
 SELECT position FROM (
     SELECT position, command AS kind FROM school_items WHERE student = :person
     UNION SELECT position, 125 FROM school_grade_files WHERE student = :person
+    UNION SELECT position, command FROM ({scans})
     UNION SELECT position, kind FROM school_rejections WHERE student = :person)
 WHERE position NOT IN (SELECT position FROM school_erased) AND kind IN ({kinds})
 """
@@ -174,7 +176,7 @@ def _erasable_kinds_sql() -> str:
 def _mark_erasure(db: Database, person: int, ctx: CommandContext) -> None:
     """Fence off content that is still waiting, and schedule what arrived after the purge was prepared."""
     set_erasure_mark(db, person, ctx.index)
-    unerased = _UNERASED_CONTENT.format(kinds=_erasable_kinds_sql())
+    unerased = _UNERASED_CONTENT.format(kinds=_erasable_kinds_sql(), scans=STUDENT_SCANS_SQL)
     for (index,) in db.execute(unerased, {"person": person}).fetchall():
         schedule_erasure(db, index)
 
@@ -306,6 +308,7 @@ SELECT position, max(kind) AS kind, max(size) AS size, max(own) AS own FROM (
         WHERE student = :person
     UNION ALL SELECT position, command, 0, 0 FROM school_items WHERE author = :person
     UNION ALL SELECT position, 125, size, 1 FROM school_grade_files WHERE student = :person
+    UNION ALL SELECT position, command, coalesce(size, 0), 1 FROM ({scans})
     UNION ALL SELECT position, 166, 0, 1 FROM school_claims WHERE student = :person
     UNION ALL SELECT position, kind, 0, kind IN (10, 100, 166, 181, 200, 201, 301, 470, 582, 583)
         FROM school_audit WHERE author = :person AND kind IN ({kinds}) AND kind NOT IN ({naming})
@@ -330,7 +333,11 @@ def list_erasable_entries(db: Database, person: int) -> list[ErasableEntryRow]:
         f"'{name}'" for name, kind in RECORD_TYPES.items() if kind.POLICY.per_student or kind.OUTLIVES_AUTHOR
     )
     sql = _CONTENT.format(
-        kinds=_erasable_kinds_sql(), naming=_NAME_KINDS, grading=_GRADING_KINDS, results=results
+        kinds=_erasable_kinds_sql(),
+        naming=_NAME_KINDS,
+        grading=_GRADING_KINDS,
+        results=results,
+        scans=STUDENT_SCANS_SQL,
     )
     return fetch_rows(ErasableEntryRow, db.execute(sql, {"person": person}))
 

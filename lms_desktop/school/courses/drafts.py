@@ -206,6 +206,7 @@ _WORK_ACTIVITY = """
     SELECT 1 FROM school_submissions WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
+    UNION ALL SELECT 1 FROM school_page_placements WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
     UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id AND author = student"""

@@ -11,12 +11,24 @@ from msgspec import Meta
 from lms_desktop.assessment.paper.layout import PrintedPage
 from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.i18n import N_
-from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.paper.placements import SCRIPT, PageState, QuarterTurns
+from lms_desktop.school.queries import id_list_sql
+from lms_desktop.school.records import (
+    MAX_RECORD_PARTS,
+    Readers,
+    RecordBlob,
+    RecordContent,
+    RecordPolicy,
+    RecordSave,
+    Writers,
+)
+from lms_desktop.school.rules import CommandContext, require, require_no_row
+from lms_desktop.school.schema import Database
 from lms_desktop.wire import Count, Number, Record
 
-MAX_SCRIPT_PAGES: Final = 120
 MAX_RESCANS: Final = 8
+MAX_SCRIPT_PAGES: Final = MAX_RECORD_PARTS
 
 
 class ScriptPage(Record):
@@ -34,7 +46,7 @@ class ScriptPage(Record):
     id: Number
     image: RecordBlob
     reading: PageReading
-    quarter_turns: Annotated[int, Meta(ge=0, le=3)] = 0
+    quarter_turns: QuarterTurns = 0
     printed: PrintedPage | None = None
     replaces: Annotated[tuple[Number, ...], Meta(max_length=MAX_RESCANS)] = ()
 
@@ -48,7 +60,7 @@ class Script(RecordContent):
         questions: `PrintRun.questions` of that copy.
     """
 
-    TYPE = "script"
+    TYPE = SCRIPT
     REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Script"),
@@ -65,3 +77,12 @@ class Script(RecordContent):
     seed: bytes = b""
     missing: tuple[Count, ...] = ()
     questions: bytes = b""
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Reject a version with a page that was moved or discarded after its author loaded the pile."""
+        require(command.slot == 0, Outcome.INVALID)
+        sql = f"""
+            SELECT 1 FROM school_page_placements WHERE assignment = ? AND page IN {id_list_sql(command.parts)}
+                AND (student <> ? OR state = {PageState.DISCARDED:d})"""
+        require_no_row(db, Outcome.PAGE_MOVED, sql, (command.assignment, command.student))

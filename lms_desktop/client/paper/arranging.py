@@ -1,0 +1,258 @@
+"""Sorts the pile and confirms scripts. Only instructors may, and only with a quorum.
+
+Each function takes the pile that the user sees and page IDs, and returns the pile once the change has
+committed. A confirmed script that it changes is confirmed again, unless that leaves something to review. A
+page that leaves a script is withdrawn at once, even from a student to whom it was released.
+
+All raise `InvalidInputError` without a quorum, and `CommandRejectedError` if the change is not allowed.
+"""
+
+import secrets
+from collections.abc import Collection, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.paper.layout import MAX_PAGES, PageCode
+from lms_desktop.assessment.paper.sorting import CopyId
+from lms_desktop.client.batch import commit, require_online
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.paper.pile import Pile, StudentPages, load_pile
+from lms_desktop.client.paper.scripts import save_script, set_absent
+from lms_desktop.client.records import delete_records, load_record, save_record
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.paper.placements import (
+    MAX_EDITS_PER_COMMAND,
+    UNASSIGNED,
+    PageEdit,
+    PageState,
+    PileEdit,
+)
+from lms_desktop.school.paper.scans import LostPage
+from lms_desktop.school.records import RecordRow
+
+_STACK_ID_BITS: Final = 62
+
+
+async def assign_pages(session: Session, pile: Pile, pages: Sequence[int], student: int) -> Pile:
+    """Give pages to a student, from wherever they are. Those without a code come last, in this order."""
+    return await _edit(session, pile, _assignments(pile, pages, student))
+
+
+async def attach_extra(session: Session, pile: Pile, pages: Sequence[int], student: int) -> Pile:
+    """Append pages to a student's as additional sheets, on which nothing is scored automatically."""
+    first = _next_rank(pile, student)
+    edits = [
+        PageEdit(page, student=student, rank=rank, is_extra=True, state=PageState.IN_USE)
+        for rank, page in enumerate(pages, first)
+    ]
+    return await _edit(session, pile, edits)
+
+
+async def give_copy(session: Session, pile: Pile, copy: CopyId, student: int) -> Pile:
+    """Give every page of a spare or named copy to a student. Later scans of it follow."""
+    edits = _assignments(pile, [page.id for page in pile.copy_pages(copy)], student)
+    edits += [PageEdit(page.id, student=student) for page in pile.discarded if page.copy == copy]
+    return await _edit(session, pile, edits)
+
+
+async def unassign_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
+    """Make pages one unassigned stack."""
+    return await split_pages(session, pile, pages, max(len(pages), 1))
+
+
+async def split_pages(session: Session, pile: Pile, pages: Sequence[int], pages_per_student: int) -> Pile:
+    """Make pages into unassigned stacks of this size, in this order."""
+    first_stack = secrets.randbits(_STACK_ID_BITS) + 1
+    edits = [
+        PageEdit(
+            page,
+            student=UNASSIGNED,
+            stack=first_stack + position // pages_per_student,
+            rank=position,
+            state=PageState.IN_USE,
+        )
+        for position, page in enumerate(pages)
+    ]
+    return await _edit(session, pile, edits)
+
+
+async def reorder_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
+    """Put all the pages of one student or stack in this order."""
+    return await _edit(session, pile, [PageEdit(page, rank=rank) for rank, page in enumerate(pages, 1)])
+
+
+async def rotate_pages(session: Session, pile: Pile, pages: Collection[int], quarter_turns: int) -> Pile:
+    """Turn pages clockwise, or anticlockwise by a negative number."""
+    edits = [
+        PageEdit(page, quarter_turns=(pile.pages[page].placement.quarter_turns + quarter_turns) % 4)
+        for page in pages
+    ]
+    return await _edit(session, pile, edits)
+
+
+async def identify_page(session: Session, pile: Pile, page: int, student: int, code: PageCode) -> Pile:
+    """Give a page to a student as a printed page. Unless that code was read, all its bubbles need review."""
+    assert pile.runs[code.run].layout.page(code) is not None
+    edit = PageEdit(page, student=student, rank=code.page, code=code, is_extra=False, state=PageState.IN_USE)
+    return await _edit(session, pile, [edit])
+
+
+async def choose_scan(session: Session, pile: Pile, page: int) -> Pile:
+    """Use this scan of a printed page. The student's other scans of it are listed as discarded."""
+    chosen = pile.pages[page]
+    others = [] if chosen.copy is None else pile.copy_pages(chosen.copy)
+    edits = [
+        PageEdit(other.id, state=PageState.REPLACED)
+        for other in others
+        if other.id != page
+        and other.code == chosen.code
+        and other.placement.student == chosen.placement.student
+    ]
+    return await _edit(session, pile, [PageEdit(page, state=PageState.IN_USE), *edits])
+
+
+async def discard_pages(session: Session, pile: Pile, pages: Collection[int]) -> Pile:
+    """Set pages aside until `restore_pages`. A scan that a newer one replaces stays in a released script."""
+    older = {page.id for student in pile.students.values() for page in student.older_scans}
+    edits = [
+        PageEdit(page, state=PageState.REPLACED if page in older else PageState.DISCARDED) for page in pages
+    ]
+    return await _edit(session, pile, edits)
+
+
+async def restore_pages(session: Session, pile: Pile, pages: Collection[int]) -> Pile:
+    """Put discarded pages back where they were."""
+    return await _edit(session, pile, [PageEdit(page, state=PageState.IN_USE) for page in pages])
+
+
+async def accept_missing(
+    session: Session, pile: Pile, student: int, code: PageCode, *, is_accepted: bool = True
+) -> Pile:
+    """Let a student's script be confirmed without a printed page, or undo that."""
+    await require_online(session)
+    course = pile.course
+    assignment = pile.assignment
+    if is_accepted:
+        sent = await save_record(
+            session, LostPage(code), course=course, assignment=assignment, student=student, slot=code.page
+        )
+        await commit(session, sent)
+    elif record := await load_record(
+        session, LostPage, course=course, assignment=assignment, student=student, slot=code.page
+    ):
+        await delete_records(session, [record.row])
+    return await reload_pile(session, pile)
+
+
+async def mark_absent(session: Session, pile: Pile, student: int, *, is_absent: bool = True) -> Pile:
+    """Like `set_absent`, which teaching assistants may also use for their own students."""
+    await require_online(session)
+    await set_absent(
+        session, course=pile.course, assignment=pile.assignment, student=student, is_absent=is_absent
+    )
+    return await reload_pile(session, pile)
+
+
+async def confirm_scripts(session: Session, pile: Pile, student: int | None = None) -> Pile:
+    """Save one student's script, or those of all who `can_confirm`. Students get them with their grades.
+
+    Raises:
+        InvalidInputError: `student` has a problem that prevents it.
+        CommandRejectedError: A colleague has moved one of the pages. The other scripts were saved.
+    """
+    await require_online(session)
+    if student is not None and pile.students[student].is_blocked:
+        raise InvalidInputError(
+            _("This script has pages to review."),
+            location=pile.students[student].member.name,
+            hint=_("Resolve its problems, then confirm it."),
+        )
+    ready = [each for each in pile.students.values() if each.can_confirm and student in (None, each.student)]
+    await _save_scripts(session, pile, ready)
+    return await reload_pile(session, pile)
+
+
+async def reload_pile(session: Session, pile: Pile) -> Pile:
+    """Return the current state of a pile. Raises like `load_pile`."""
+    return await load_pile(session, course=pile.course, assignment=pile.assignment, previous=pile)
+
+
+def _next_rank(pile: Pile, student: int) -> int:
+    """Leave room for printed pages that are still missing, whose rank is their number."""
+    return max([MAX_PAGES, *(page.placement.rank for page in pile.students[student].pages)]) + 1
+
+
+def _assignments(pile: Pile, pages: Sequence[int], student: int) -> list[PageEdit]:
+    edits = []
+    for rank, page in enumerate(pages, _next_rank(pile, student)):
+        edit = PageEdit(page, student=student, rank=rank, state=PageState.IN_USE)
+        code = pile.pages[page].code
+        edits.append(edit if code is None else replace(edit, rank=code.page))
+    return edits
+
+
+async def _edit(session: Session, before: Pile, edits: Sequence[PageEdit]) -> Pile:
+    await require_online(session)
+    await _send_edits(session, before, edits)
+    after = await reload_pile(session, before)
+    edited = {edit.page for edit in edits}
+    changed = [
+        student
+        for student in after.students.values()
+        if student.can_confirm and _was_reviewed(student, before, edited)
+    ]
+    emptied = _emptied_scripts(before, after)
+    if not changed and not emptied:
+        return after
+    await delete_records(session, emptied)
+    await _save_scripts(session, after, changed)
+    return await reload_pile(session, after)
+
+
+def _emptied_scripts(before: Pile, after: Pile) -> list[RecordRow]:
+    """Return what remains of scripts that lost their last page: released versions with replaced scans."""
+    had_pages = {student.student for student in before.students.values() if student.pages}
+    return [
+        student.confirmed.row
+        for student in after.students.values()
+        if student.student in had_pages and not student.pages and student.confirmed and not student.is_absent
+    ]
+
+
+def _was_reviewed(student: StudentPages, before: Pile, edited: set[int]) -> bool:
+    """Return whether a script was confirmed, and has gained no page but those that the user just edited."""
+    earlier = before.students.get(student.student)
+    if earlier is None or not earlier.is_confirmed:
+        return False
+    return {page.id for page in student.pages} <= {page.id for page in earlier.pages} | edited
+
+
+async def _send_edits(session: Session, pile: Pile, edits: Sequence[PageEdit]) -> None:
+    for start in range(0, len(edits), MAX_EDITS_PER_COMMAND):
+        command = PileEdit(pile.assignment, tuple(edits[start : start + MAX_EDITS_PER_COMMAND]))
+        await commit(session, await session.send(command, label=_("Sort scanned pages")))
+
+
+async def _save_scripts(session: Session, pile: Pile, students: Sequence[StudentPages]) -> None:
+    replaced = [
+        PageEdit(page.id, state=PageState.REPLACED) for student in students for page in student.older_scans
+    ]
+    await _send_edits(session, pile, replaced)
+    rejection = None
+    for student in students:
+        try:
+            sent = await save_script(
+                session,
+                student.proposed,
+                course=pile.course,
+                assignment=pile.assignment,
+                student=student.student,
+                replaces=None if student.confirmed is None else student.confirmed.row.item,
+            )
+            await commit(session, sent)
+        except CommandRejectedError as error:
+            rejection = CommandRejectedError(error.code, error.message, location=student.member.name)
+    if rejection is not None:
+        raise rejection

@@ -1,0 +1,381 @@
+"""Loads an assignment's scanned pages, and derives each student's script and its problems.
+
+Instructors see every page. Teaching assistants see only the confirmed scripts of their groups, because an
+unconfirmed page may be anyone's.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from enum import Enum, auto
+from functools import cached_property
+
+from lms_desktop.assessment.paper.layout import PageCode, PrintedCopy, PrintLayout
+from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem, PageReading
+from lms_desktop.assessment.paper.sorting import CopyId
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.paper.print_runs import load_layout, load_print_runs
+from lms_desktop.client.paper.scripts import load_scripts
+from lms_desktop.client.records import LoadedRecord, load_records, read_blob
+from lms_desktop.client.session import Session
+from lms_desktop.school.courses.courses import MemberRow, list_groups, list_members
+from lms_desktop.school.paper.placements import UNASSIGNED, PageState, PlacementRow, list_placements
+from lms_desktop.school.paper.print_runs import PrintRun
+from lms_desktop.school.paper.scans import LostPage, StoredScan
+from lms_desktop.school.paper.scripts import MAX_RESCANS, MAX_SCRIPT_PAGES, Script, ScriptPage
+
+
+@dataclass(frozen=True, slots=True)
+class PilePage:
+    """A scanned page and what staff have made of it."""
+
+    scan: StoredScan
+    placement: PlacementRow
+
+    @property
+    def id(self) -> int:
+        return self.placement.page
+
+    @property
+    def code(self) -> PageCode | None:
+        """The printed page that it counts as. An extra page has none."""
+        return None if self.placement.is_extra else self.placement.code or self.scan.reading.code
+
+    @property
+    def copy(self) -> CopyId | None:
+        """The printed copy that it is a page of."""
+        return None if self.code is None else CopyId(self.code.run, self.code.copy)
+
+
+@dataclass(frozen=True, slots=True)
+class LoadedRun:
+    """A print run with its layout."""
+
+    record: PrintRun
+    layout: PrintLayout
+
+
+class ScriptProblemKind(Enum):
+    """What a review finds. The remedies are functions of `client.paper.arranging`."""
+
+    MISSING = auto()
+    """A printed page has no scan. Import one, or use `identify_page` or `accept_missing`."""
+    REPEATED = auto()
+    """A printed page has several scans. The last is used, unless `choose_scan` selects another."""
+    UNKNOWN = auto()
+    """A page has no code of this test. Use `identify_page`, `attach_extra` or `discard_pages`."""
+    OTHER_COPY = auto()
+    """Pages are from another copy than the rest, which may have other questions. Move or attach them."""
+    ABSENT = auto()
+    """The student was marked absent. Move the pages, or use `mark_absent`."""
+    TOO_LONG = auto()
+    """There are more than `MAX_SCRIPT_PAGES` pages."""
+
+
+@dataclass(frozen=True, slots=True)
+class ScriptProblem:
+    """Something to review in one student's pages.
+
+    Attributes:
+        pages: The pages concerned. Repeated scans are oldest first.
+        code: The printed page that is missing or repeated.
+        is_blocking: It prevents confirming. Only a rescan, which comes from another file, does not.
+    """
+
+    kind: ScriptProblemKind
+    pages: tuple[PilePage, ...] = ()
+    code: PageCode | None = None
+    is_blocking: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class StudentPages:
+    """One student's part of the pile.
+
+    Attributes:
+        pages: In order, with one scan of each printed page.
+        copy: The printed copy that most of them are from.
+        proposed: What confirming would save.
+        confirmed: The newest saved version, which may say that they were absent.
+    """
+
+    member: MemberRow
+    pages: tuple[PilePage, ...]
+    copy: CopyId | None
+    problems: tuple[ScriptProblem, ...]
+    proposed: Script
+    confirmed: LoadedRecord[Script] | None
+
+    @property
+    def student(self) -> int:
+        return self.member.person
+
+    @property
+    def is_absent(self) -> bool:
+        return self.confirmed is not None and self.confirmed.content.is_absent
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether they have a script, and nothing has changed since it was confirmed."""
+        if self.confirmed is None or self.is_absent:
+            return False
+        return not self.pages or (self.confirmed.content == self.proposed and not self.is_blocked)
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether a problem prevents confirming."""
+        return any(problem.is_blocking for problem in self.problems)
+
+    @property
+    def can_confirm(self) -> bool:
+        """Whether there is something new to confirm, and nothing prevents it."""
+        return bool(self.pages) and not self.is_blocked and not self.is_confirmed
+
+    @property
+    def older_scans(self) -> list[PilePage]:
+        """The repeated scans that are not among `pages`."""
+        repeated = [problem for problem in self.problems if problem.kind is ScriptProblemKind.REPEATED]
+        return [page for problem in repeated for page in problem.pages[:-1]]
+
+
+@dataclass(frozen=True)
+class Pile:
+    """An assignment's scanned pages, including those of confirmed scripts.
+
+    Attributes:
+        can_edit: The user is an instructor.
+        runs: By run ID, oldest first.
+        pages: Every page, by ID and in order.
+        students: The students whom the user teaches, and former ones who have pages, sorted by name.
+    """
+
+    course: int
+    assignment: int
+    can_edit: bool
+    runs: Mapping[str, LoadedRun]
+    pages: Mapping[int, PilePage]
+    students: Mapping[int, StudentPages]
+
+    @cached_property
+    def stacks(self) -> list[tuple[PilePage, ...]]:
+        """The unassigned pages, grouped by whose they seem to be: a spare copy, a split, or a single page."""
+        stacks: defaultdict[object, list[PilePage]] = defaultdict(list)
+        for page in self.pages.values():
+            if page.placement.student == UNASSIGNED and page.placement.state is PageState.IN_USE:
+                stacks[page.placement.stack or page.copy or ("single", page.id)].append(page)
+        return sorted(map(tuple, stacks.values()), key=lambda stack: min(map(_import_order, stack)))
+
+    @cached_property
+    def discarded(self) -> list[PilePage]:
+        """The pages that were discarded or replaced by another scan. They can be restored."""
+        return [page for page in self.pages.values() if page.placement.state is not PageState.IN_USE]
+
+    def copy_pages(self, copy: CopyId) -> list[PilePage]:
+        """Return the pages of a printed copy that are in use, wherever they are."""
+        in_use = (page for page in self.pages.values() if page.placement.state is PageState.IN_USE)
+        return [page for page in in_use if page.copy == copy]
+
+
+async def load_pile(session: Session, *, course: int, assignment: int, previous: Pile | None = None) -> Pile:
+    """Load what the user may see of an assignment's pile. Raises like `load_records` and `read_blob`.
+
+    Args:
+        previous: An earlier result, whose layouts are reused.
+    """
+    members = await session.query(list_members, course, None, True)
+    scripts = await load_scripts(session, course=course, assignment=assignment)
+    enrolled = {member.person for member in await session.query(list_members, course)}
+    is_instructor = any(member.staff and member.person == session.person.number for member in members)
+    runs: dict[str, LoadedRun] = {}
+    pages: dict[int, PilePage] = {}
+    lost: defaultdict[int, set[PageCode]] = defaultdict(set)
+    if is_instructor:
+        runs = await _load_runs(session, course, assignment, previous.runs if previous else {})
+        pages = await _load_pages(session, course, assignment)
+        for record in await load_records(session, LostPage, course=course, assignment=assignment):
+            lost[record.row.student].add(record.content.code)
+    else:
+        members = await _assisted_members(session, course, members)
+    placed = _pages_by_student(pages.values())
+    shown = enrolled | placed.keys() | scripts.keys()
+    students = {
+        member.person: _review(
+            member, placed[member.person], runs, lost[member.person], scripts.get(member.person)
+        )
+        for member in members
+        if not member.staff and member.person in shown
+    }
+    return Pile(course, assignment, is_instructor, runs, pages, students)
+
+
+async def read_thumbnail(session: Session, page: PilePage) -> bytes:
+    """Return a small JPEG of a page, before its quarter turns. Raises like `read_blob`."""
+    with suppress(NodeRequestError):  # Unlike the image, it may be only on the computer that imported it.
+        return await read_blob(session, page.scan.thumbnail)
+    return await read_scan(session, page)
+
+
+async def read_scan(session: Session, page: PilePage) -> bytes:
+    """Return a page's JPEG, before its quarter turns. Raises like `read_blob`."""
+    return await read_blob(session, page.scan.blob)
+
+
+async def _assisted_members(session: Session, course: int, members: Sequence[MemberRow]) -> list[MemberRow]:
+    groups = await session.query(list_groups, course)
+    assisted = {group.group for group in groups if session.person.number in group.assistants}
+    return [member for member in members if member.group in assisted]
+
+
+async def _load_runs(
+    session: Session, course: int, assignment: int, known: Mapping[str, LoadedRun]
+) -> dict[str, LoadedRun]:
+    runs = {}
+    for record in await load_print_runs(session, course=course, assignment=assignment):
+        run = record.content
+        runs[run.run] = known.get(run.run) or LoadedRun(run, await load_layout(session, run))
+    return runs
+
+
+async def _load_pages(session: Session, course: int, assignment: int) -> dict[int, PilePage]:
+    scans = await load_records(session, StoredScan, course=course, assignment=assignment)
+    placements = {row.page: row for row in await session.query(list_placements, assignment)}
+    pages = [
+        PilePage(scan.content, placements.get(scan.row.slot) or PlacementRow(scan.row.slot)) for scan in scans
+    ]
+    pages.sort(key=lambda page: (page.placement.rank, _import_order(page)))
+    return {page.id: page for page in pages}
+
+
+def _import_order(page: PilePage) -> tuple[int, int]:
+    return page.scan.imported_at, page.scan.sequence
+
+
+def _pages_by_student(pages: Iterable[PilePage]) -> defaultdict[int, list[PilePage]]:
+    by_student: defaultdict[int, list[PilePage]] = defaultdict(list)
+    for page in pages:
+        if page.placement.state is not PageState.DISCARDED:
+            by_student[page.placement.student].append(page)
+    return by_student
+
+
+def _review(
+    member: MemberRow,
+    placed: Sequence[PilePage],
+    runs: Mapping[str, LoadedRun],
+    lost: set[PageCode],
+    confirmed: LoadedRecord[Script] | None,
+) -> StudentPages:
+    """Derive a student's script and its problems from the pages that are placed with them, in order."""
+    in_use = [page for page in placed if page.placement.state is PageState.IN_USE]
+    scans: defaultdict[PageCode, list[PilePage]] = defaultdict(list)
+    for page in sorted(in_use, key=_import_order):
+        if page.code is not None and _is_printed(page.code, runs):
+            scans[page.code].append(page)
+    older = {page.id for repeated in scans.values() for page in repeated[:-1]}
+    pages = tuple(page for page in in_use if page.id not in older)
+    copy = _main_copy(list(scans))
+    gaps = [code for code in _page_codes(copy, runs) if code not in scans]
+
+    problems = [ScriptProblem(ScriptProblemKind.MISSING, code=code) for code in gaps if code not in lost]
+    problems += _find_repeats(scans)
+    problems += _find_strays(pages, copy, runs)
+    if pages and confirmed is not None and confirmed.content.is_absent:
+        problems.append(ScriptProblem(ScriptProblemKind.ABSENT, pages))
+    if len(pages) > MAX_SCRIPT_PAGES:
+        problems.append(ScriptProblem(ScriptProblemKind.TOO_LONG, pages[MAX_SCRIPT_PAGES:]))
+    proposed = _build_script([_script_page(page, copy, runs, placed) for page in pages], copy, runs, gaps)
+    return StudentPages(member, pages, copy, tuple(problems), proposed, confirmed)
+
+
+def _is_printed(code: PageCode, runs: Mapping[str, LoadedRun]) -> bool:
+    return code.run in runs and runs[code.run].layout.page(code) is not None
+
+
+def _main_copy(codes: Sequence[PageCode]) -> CopyId | None:
+    """Return the copy that has most of these pages, or the earliest scanned of several."""
+    copies = [CopyId(code.run, code.copy) for code in codes]
+    return max(copies, key=copies.count, default=None)
+
+
+def _printed_copy(copy: CopyId, runs: Mapping[str, LoadedRun]) -> PrintedCopy:
+    return runs[copy.run].layout.copies[copy.copy - 1]
+
+
+def _page_codes(copy: CopyId | None, runs: Mapping[str, LoadedRun]) -> list[PageCode]:
+    if copy is None:
+        return []
+    count = len(_printed_copy(copy, runs).pages)
+    return [PageCode(copy.run, copy.copy, number) for number in range(1, count + 1)]
+
+
+def _find_repeats(scans: Mapping[PageCode, Sequence[PilePage]]) -> list[ScriptProblem]:
+    """Two scans in one file are no rescan, and may be two students' photocopies of one copy."""
+    return [
+        ScriptProblem(
+            ScriptProblemKind.REPEATED,
+            tuple(repeated),
+            code,
+            is_blocking=repeated[-1].scan.file == repeated[-2].scan.file,
+        )
+        for code, repeated in scans.items()
+        if len(repeated) > 1
+    ]
+
+
+def _find_strays(
+    pages: Sequence[PilePage], copy: CopyId | None, runs: Mapping[str, LoadedRun]
+) -> list[ScriptProblem]:
+    """Find the pages that are neither extra nor part of the student's copy."""
+    expects_codes = copy is not None or any(run.layout.copies[0].seed for run in runs.values())
+    problems = []
+    foreign = []
+    for page in pages:
+        if page.code is not None and _is_printed(page.code, runs):
+            if page.copy != copy:
+                foreign.append(page)
+        elif not page.placement.is_extra and (expects_codes or _shows_codes(page)):
+            problems.append(ScriptProblem(ScriptProblemKind.UNKNOWN, (page,)))
+    if foreign:
+        problems.append(ScriptProblem(ScriptProblemKind.OTHER_COPY, tuple(foreign)))
+    return problems
+
+
+def _shows_codes(page: PilePage) -> bool:
+    return page.scan.reading.problem not in (PageProblem.NO_CODE, PageProblem.BLANK)
+
+
+def _build_script(
+    pages: Sequence[ScriptPage], copy: CopyId | None, runs: Mapping[str, LoadedRun], gaps: Sequence[PageCode]
+) -> Script:
+    if copy is None:
+        return Script(pages=tuple(pages))
+    return Script(
+        pages=tuple(pages),
+        seed=_printed_copy(copy, runs).seed,
+        missing=tuple(code.page for code in gaps),
+        questions=runs[copy.run].record.questions,
+    )
+
+
+def _script_page(
+    page: PilePage, copy: CopyId | None, runs: Mapping[str, LoadedRun], placed: Sequence[PilePage]
+) -> ScriptPage:
+    """Give a layout and marks only to a page of the student's copy, so that no other is ever scored."""
+    reading = page.scan.reading
+    code = page.code
+    printed = runs[code.run].layout.page(code) if code and copy and page.copy == copy else None
+    if printed is None:
+        reading = PageReading(None, reading.problem or PageProblem.NO_CODE, is_bilevel=reading.is_bilevel)
+    elif code != reading.code:
+        unclear = tuple(BubbleReading((), needs_review=True) for _group in printed.bubbles)
+        reading = PageReading(code, is_bilevel=reading.is_bilevel, bubbles=unclear)
+    replaces = _aligned_scans(page, placed) if reading.is_straightened else ()
+    return ScriptPage(page.id, page.scan.blob, reading, page.placement.quarter_turns, printed, replaces)
+
+
+def _aligned_scans(page: PilePage, placed: Sequence[PilePage]) -> tuple[int, ...]:
+    """Return the IDs of the student's other straightened scans of the same printed page."""
+    same = [other for other in placed if other.code == other.scan.reading.code == page.code]
+    aligned = [other for other in same if other.id != page.id and other.scan.reading.is_straightened]
+    return tuple(other.id for other in sorted(aligned, key=_import_order)[-MAX_RESCANS:])

@@ -1,0 +1,190 @@
+"""Whose each scanned page is, and how it is used.
+
+Nodes can read this, like a record's address. That lets them move pages atomically, keep a page out of two
+scripts, and find a student's pages for an erasure by an administrator, who has no key to them.
+"""
+
+from enum import IntEnum
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta
+
+from lms_desktop.assessment.paper.layout import PageCode
+from lms_desktop.i18n import N_
+from lms_desktop.school.courses.assignments import require_assignment_staff
+from lms_desktop.school.courses.courses import require_ever_enrolled
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
+from lms_desktop.school.records import RecordAddress, delete_versions_with_part
+from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule, select_int
+from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
+from lms_desktop.wire import Count, Record, encode
+
+MAX_PILE_PAGES: Final = 5_000
+"""Per assignment, including the pages of scripts and discarded ones."""
+MAX_EDITS_PER_COMMAND: Final = 1_000
+UNASSIGNED: Final = 0
+"""The student of a page that has none."""
+SCANNED_PAGE: Final = "scanned-page"
+SCRIPT: Final = "script"
+"""The record types that hold pages."""
+
+QuarterTurns = Annotated[int, Meta(ge=0, le=3)]
+
+
+class PageState(IntEnum):
+    """Whether a page belongs in a script. It keeps its student in every state."""
+
+    IN_USE = 0
+    REPLACED = 1
+    """Another scan of the same page is used. A script that has this one keeps it until its next version."""
+    DISCARDED = 2
+    """It is withdrawn from its script at once."""
+
+
+class PageEdit(Record):
+    """Changes to one page. None keeps a value, so concurrent edits of different fields both apply.
+
+    Attributes:
+        page: The slot of its `StoredScan`.
+        student: A student or `UNASSIGNED`.
+        stack: Unassigned pages with the same nonzero value are one student's.
+        rank: Orders the pages of a student or a stack.
+        quarter_turns: Clockwise.
+        code: The printed page that staff say it is.
+        is_extra: It is an additional sheet, whatever its code. Nothing on it is scored automatically.
+    """
+
+    page: Number
+    student: Count | None = None
+    stack: Count | None = None
+    rank: Count | None = None
+    quarter_turns: QuarterTurns | None = None
+    code: PageCode | None = None
+    is_extra: bool | None = None
+    state: PageState | None = None
+
+
+class PileEdit(Command):
+    """Atomically change where pages are (instructors).
+
+    A page that is discarded or leaves its student takes the versions of their script that have it along.
+
+    Attributes:
+        is_import: These are an import's proposals, which never override a page's existing placement.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    edits: Annotated[tuple[PageEdit, ...], length_range(1, MAX_EDITS_PER_COMMAND)]
+    is_import: bool = False
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_page_placements (
+    assignment INTEGER NOT NULL,
+    page INTEGER NOT NULL,
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL DEFAULT 0,
+    stack INTEGER NOT NULL DEFAULT 0,
+    rank INTEGER NOT NULL DEFAULT 0,
+    quarter_turns INTEGER NOT NULL DEFAULT 0,
+    code BLOB,
+    is_extra INTEGER NOT NULL DEFAULT 0,
+    state INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (assignment, page)
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_page_placements_student ON school_page_placements (student);
+""")
+
+_SCANS_OF_PLACEMENT: Final = f"""
+    d.course = p.course AND d.type = '{SCANNED_PAGE}' AND d.student = 0 AND d.slot = p.page
+    AND d.assignment = (SELECT stable_id FROM school_assignments a WHERE a.assignment = p.assignment)"""
+STUDENT_SCANS_SQL: Final = f"""
+    SELECT i.position, i.command, i.size FROM school_page_placements p
+    CROSS JOIN school_records d ON {_SCANS_OF_PLACEMENT}
+    CROSS JOIN school_items i ON i.item = d.item WHERE p.student = :person"""
+"""Selects the log index, command kind and size of the scans that are placed with ``:person``."""
+_UPDATE: Final = """
+    UPDATE school_page_placements SET student = coalesce(:student, student), stack = coalesce(:stack, stack),
+        rank = coalesce(:rank, rank), quarter_turns = coalesce(:quarter_turns, quarter_turns),
+        code = coalesce(:code, code), is_extra = coalesce(:is_extra, is_extra),
+        state = coalesce(:state, state)
+    WHERE assignment = :assignment AND page = :page"""
+
+
+@rule(
+    PileEdit,
+    640,
+    N_("{who} tried to sort scanned pages."),
+    N_("{who} removed pages from confirmed scripts of “{subject}” in “{course}”."),
+    since=2,
+)
+def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
+    pages = [edit.page for edit in command.edits]
+    require(len(set(pages)) == len(pages), Outcome.DUPLICATE)
+    for student in sorted({edit.student for edit in command.edits if edit.student}):
+        require_ever_enrolled(db, assignment.course, student)
+    sql = f"""
+        SELECT page, student FROM school_page_placements
+        WHERE assignment = ? AND page IN {id_list_sql(pages)}"""
+    owners = dict(db.execute(sql, (assignment.number,)))
+    sql = "SELECT count(*) FROM school_page_placements WHERE assignment = ?"
+    total = select_int(db, sql, (assignment.number,)) + len(pages) - len(owners)
+    require(total <= MAX_PILE_PAGES, Outcome.PILE_FULL)
+
+    withdrawn: list[int] = []
+    for edit in command.edits:
+        if command.is_import and edit.page in owners:
+            continue
+        _place(db, assignment.course, assignment.number, edit)
+        owner = owners.get(edit.page, UNASSIGNED)
+        if edit.state is PageState.DISCARDED or edit.student not in (None, owner):
+            script = RecordAddress(assignment.course, assignment.number, owner, 0)
+            withdrawn += delete_versions_with_part(db, SCRIPT, script, edit.page)
+    return RuleResult(
+        tuple(withdrawn),
+        Changes.PAPER | Changes.GRADES if withdrawn else Changes.PAPER,
+        course=assignment.course,
+        subject=assignment.title,
+        subject_index=assignment.position,
+        audited=bool(withdrawn),
+        assignment=assignment.number,
+    )
+
+
+def _place(db: Database, course: int, assignment: int, edit: PageEdit) -> None:
+    sql = "INSERT OR IGNORE INTO school_page_placements (assignment, page, course) VALUES (?, ?, ?)"
+    db.execute(sql, (assignment, edit.page, course))
+    code = None if edit.code is None else encode(edit.code)
+    db.execute(_UPDATE, {**msgspec.structs.asdict(edit), "code": code, "assignment": assignment})
+
+
+class PlacementRow(Row):
+    """The result of a page's `PageEdit`s.
+
+    Attributes:
+        is_stored: Its scan has committed, although it may have been erased since.
+    """
+
+    page: int
+    student: int = UNASSIGNED
+    stack: int = 0
+    rank: int = 0
+    quarter_turns: int = 0
+    code: PageCode | None = None
+    is_extra: bool = False
+    state: PageState = PageState.IN_USE
+    is_stored: bool = True
+
+
+@query
+def list_placements(db: Database, assignment: int) -> list[PlacementRow]:
+    """Return the placements of an assignment's scanned pages, in no particular order."""
+    sql = f"""
+        SELECT p.*, EXISTS (SELECT 1 FROM school_records d WHERE {_SCANS_OF_PLACEMENT}) AS is_stored
+        FROM school_page_placements p WHERE p.assignment = ?"""
+    return fetch_rows(PlacementRow, db.execute(sql, (assignment,)))

@@ -1,0 +1,73 @@
+"""Scanned pages, and the printed pages that staff accepted as lost. Students can read neither."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.paper.layout import MAX_PAGES, PageCode
+from lms_desktop.assessment.paper.readings import PageReading
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.paper.placements import MAX_PILE_PAGES, SCANNED_PAGE
+from lms_desktop.school.people.erasures import require_written_after_erasure
+from lms_desktop.school.records import RecordBlob, RecordContent, RecordPolicy, RecordSave
+from lms_desktop.school.rules import CommandContext
+from lms_desktop.school.schema import Database, Timestamp
+from lms_desktop.wire import Count, Number
+
+MAX_FILE_NAME_LENGTH: Final = 200
+
+
+class StoredScan(RecordContent):
+    """One page as it was read. It never changes: `placements` says what staff have made of it.
+
+    Its slot is its ID, which is derived from the content of its file and its position there.
+
+    Attributes:
+        blob: The JPEG, with a key of its own.
+        thumbnail: A small JPEG, which the command links.
+        file: Identifies the content of the file that it came from.
+        index: Its 0-based position in that file.
+        imported_at: When its import started, in Unix ms.
+        sequence: Its 0-based position among all the pages of that import.
+    """
+
+    TYPE = SCANNED_PAGE
+    OUTLIVES_AUTHOR = True
+    POLICY = RecordPolicy(
+        label=N_("Scanned page"), changes=Changes.PAPER, max_slots=MAX_PILE_PAGES, audited=False, since=2
+    )
+
+    blob: RecordBlob
+    thumbnail: RecordBlob
+    reading: PageReading
+    file: Number
+    file_name: Annotated[str, Meta(max_length=MAX_FILE_NAME_LENGTH)]
+    index: Count
+    imported_at: Timestamp
+    sequence: Count
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Reject a page that was waiting while its student's data was erased."""
+        sql = """
+            SELECT p.student FROM school_assignments a CROSS JOIN school_page_placements p
+            ON p.assignment = a.assignment AND p.page = ? WHERE a.course = ? AND a.stable_id = ?"""
+        for (student,) in db.execute(sql, (command.slot, command.course, command.assignment)).fetchall():
+            require_written_after_erasure(db, student, command.content.erasure_stamp)
+
+
+class LostPage(RecordContent):
+    """A page of a student's copy that their script may lack. Its slot is the page's number."""
+
+    TYPE = "lost-page"
+    POLICY = RecordPolicy(
+        label=N_("Missing page"),
+        changes=Changes.PAPER,
+        per_student=True,
+        versions=1,
+        max_slots=MAX_PAGES,
+        since=2,
+    )
+
+    code: PageCode

@@ -1,0 +1,91 @@
+"""Importing real files into the pile."""
+
+import asyncio
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+from PIL import Image
+
+from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.paper import arranging
+from lms_desktop.client.paper.importing import ScanImportReport, ScanProgress, import_scans
+from lms_desktop.client.paper.pile import Pile, read_scan, read_thumbnail
+from lms_desktop.demo.school import wait_for_voters
+from tests.e2e.paper.room import PaperRoom
+from tests.support.async_tests import async_test
+from tests.support.scripts import page_jpeg
+
+
+def write_pdf(path: Path, page_count: int) -> Path:
+    first, *rest = (Image.open(BytesIO(page_jpeg(seed))) for seed in range(page_count))
+    first.save(path, "PDF", save_all=True, append_images=rest)
+    return path
+
+
+async def import_pairs(room: PaperRoom, *paths: Path) -> ScanImportReport:
+    return await import_scans(
+        room.teacher, paths, course=room.course, assignment=room.assignment, pages_per_student=2
+    )
+
+
+def stack_sources(pile: Pile) -> list[list[tuple[str, int]]]:
+    return [[(page.scan.file_name, page.scan.index) for page in stack] for stack in pile.stacks]
+
+
+@async_test
+async def test_files_are_split_in_order_and_bad_ones_are_reported(room: PaperRoom, tmp_path: Path) -> None:
+    scan = write_pdf(tmp_path / "scan.pdf", 3)
+    photo = tmp_path / "photo.jpg"
+    photo.write_bytes(page_jpeg(9))
+    damaged = tmp_path / "damaged.pdf"
+    damaged.write_bytes(b"%PDF-1.7\n")
+
+    report = await import_pairs(room, scan, damaged, tmp_path / "gone.pdf", scan, photo)
+    assert (report.added, report.known) == (4, 3)
+    assert [error.location for error in report.failed] == ["damaged.pdf", "gone.pdf"]
+    pile = await room.pile()
+    assert stack_sources(pile) == [[("scan.pdf", 0), ("scan.pdf", 1)], [("scan.pdf", 2), ("photo.jpg", 0)]]
+    page = pile.stacks[0][0]
+    thumbnail = Image.open(BytesIO(await read_thumbnail(room.teacher, page)))
+    assert thumbnail.height < Image.open(BytesIO(await read_scan(room.teacher, page))).height
+
+
+@async_test
+async def test_an_interrupted_import_continues_without_duplicates(room: PaperRoom, tmp_path: Path) -> None:
+    teacher = room.teacher
+    scan = write_pdf(tmp_path / "scan.pdf", 6)
+
+    def cancel_after_three(progress: ScanProgress) -> None:
+        if progress.done == 3:
+            task.cancel()
+
+    task = asyncio.create_task(
+        import_scans(
+            teacher,
+            [scan],
+            course=room.course,
+            assignment=room.assignment,
+            pages_per_student=2,
+            on_progress=cancel_after_three,
+        )
+    )
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    (node,) = room.classroom.school.nodes
+    node.kill()
+    await node.restart()
+    await wait_for_voters((node,))
+    await settle_outbox(teacher)
+    pile = await room.pile()
+    first, second, _third = pile.pages
+    pile = await arranging.assign_pages(teacher, pile, [first], room.mia)
+    pile = await arranging.discard_pages(teacher, pile, [second])
+    await arranging.confirm_scripts(teacher, pile)
+
+    report = await import_pairs(room, scan.rename(tmp_path / "new.pdf"))
+    assert (report.added, report.known) == (3, 3)
+    pile = await room.pile()
+    assert stack_sources(pile) == [[("scan.pdf", 2), ("new.pdf", 3)], [("new.pdf", 4), ("new.pdf", 5)]]
+    assert [page.id for page in pile.discarded] == [second]
+    assert await room.scripts() == {room.mia: [first]}
