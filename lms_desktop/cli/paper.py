@@ -5,14 +5,17 @@ import asyncio
 import os
 import secrets
 import sys
+from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final, get_args
 
 import msgspec
 
-from lms_desktop.assessment.paper.layout import MAX_COPIES
+from lms_desktop.assessment.paper.layout import MAX_COPIES, PrintLayout
+from lms_desktop.assessment.paper.readings import PageProblem, PageReading
+from lms_desktop.assessment.paper.scan_report import ScanReport, SourcePage, report_scans
 from lms_desktop.assessment.quiz import FixedQuestion, QuizKey, QuizPlan, QuizSettings, build_quiz
 from lms_desktop.assessment.shuffling import derive_seed
 from lms_desktop.client.errors import InvalidInputError
@@ -26,6 +29,7 @@ from lms_desktop.documents.paper.printing import (
     print_pdf,
     print_quiz,
 )
+from lms_desktop.documents.paper.scan_file import MAX_SCAN_BYTES, ScanFile
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
@@ -35,6 +39,7 @@ from lms_desktop.system import filesystem
 LAYOUT_FILE: Final = "layout.json"
 PDF_FILES: Final = ("copies.pdf", "answer-key.pdf", "questions.pdf")
 MAX_NAMES_BYTES: Final = 1_000_000
+MAX_LAYOUT_BYTES: Final = 500_000_000
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -42,6 +47,7 @@ def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog="lms-desktop paper")
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     _add_print_arguments(commands.add_parser("print", help=_("make numbered copies of a test as a PDF")))
+    _add_read_arguments(commands.add_parser("read", help=_("sort scanned copies and read their marks")))
     options = parser.parse_args(arguments)
     try:
         options.run(options)
@@ -174,5 +180,101 @@ def _save(printed: PrintedTest, folder: Path) -> list[Path]:
     return written
 
 
+def _add_read_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.set_defaults(run=_read_scans)
+    parser.add_argument("folder", type=Path, metavar="DIR", help=_("the folder that “paper print” wrote"))
+    parser.add_argument(
+        "scans", type=Path, nargs="+", metavar="SCANS", help=_("PDFs, TIFFs, photos or folders of them")
+    )
+    parser.add_argument(
+        "--json",
+        type=Path,
+        required=True,
+        metavar="OUT",
+        help=_("write the results here; copies, pages, questions and options are numbered from 1"),
+    )
+
+
+def _read_scans(options: argparse.Namespace) -> None:
+    layout = _load_layout(options.folder)
+    files = _list_files(options.scans)
+    if options.json.resolve() in {path.resolve() for path in (options.folder / LAYOUT_FILE, *options.scans)}:
+        raise InvalidInputError(
+            _("The results would replace a file that is needed."),
+            location=str(options.json),
+            hint=_("Choose another file name."),
+        )
+    scans = [page for path in files if path != options.json for page in _read_file(path, layout)]
+    report = report_scans(scans, layout)
+    write_file(options.json, msgspec.json.format(msgspec.json.encode(report)))
+    _summarise(report)
+    if all(page.status == "unreadable" for page in report.pages):
+        raise InvalidInputError(
+            _("No page could be read."), hint=_("Choose a PDF, TIFF, JPEG, PNG or HEIC file.")
+        )
+
+
+def _load_layout(folder: Path) -> PrintLayout:
+    try:
+        return msgspec.json.decode(read_limited(folder / LAYOUT_FILE, MAX_LAYOUT_BYTES), type=PrintLayout)
+    except (UserFacingError, msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise InvalidInputError(
+            _("The layout of the printed pages is missing or damaged."),
+            location=str(folder / LAYOUT_FILE),
+            hint=_("Choose the folder that “paper print” wrote for this test."),
+        ) from error
+
+
+def _list_files(paths: Sequence[Path]) -> list[Path]:
+    files = []
+    for path in paths:
+        if os.path.isdir(path):  # noqa: PTH112 - `Path.is_dir` raises if it has no permission
+            files += sorted(child for child in path.rglob("*") if child.is_file())
+        else:
+            files.append(path)
+    return files
+
+
+def _read_file(path: Path, layout: PrintLayout) -> list[SourcePage]:
+    """A file that cannot be opened is reported, and does not stop the others."""
+    source = os.fsencode(path).decode(errors="replace")
+    pages = []
+    try:
+        with closing(ScanFile(read_limited(path, MAX_SCAN_BYTES), source)) as file:
+            count = file.open()
+            for index in range(count):
+                _show_progress(f"{source}: {index + 1}/{count}")
+                pages.append(SourcePage(source, index + 1, file.read_page(index, [layout]).reading))
+    except UserFacingError as error:
+        _warn(str(error))
+    _show_progress("")
+    return pages or [SourcePage(source, None, PageReading(None, PageProblem.UNREADABLE))]
+
+
+def _show_progress(text: str) -> None:
+    if sys.stderr.isatty():
+        print(f"\r{_printable(text)[-78:]:78}\r", end="", file=sys.stderr, flush=True)
+
+
+def _summarise(report: ScanReport) -> None:
+    statuses = Counter(page.status for page in report.pages)
+    print(
+        _("Pages read: {read}. Repeated: {repeated}. Not identified: {other}. Missing: {missing}.").format(
+            read=statuses["ok"],
+            repeated=statuses["repeated"],
+            other=statuses.total() - statuses["ok"] - statuses["repeated"],
+            missing=len(report.missing),
+        )
+    )
+    flagged = sum(answer.needs_review for answer in report.answers)
+    print(_("Answers: {count}. To review: {flagged}.").format(count=len(report.answers), flagged=flagged))
+    if any(page.black_and_white and page.status == "ok" for page in report.pages):
+        _warn(_("Black-and-white scans lose light pencil, so empty answers need review. Scan in greyscale."))
+
+
 def _warn(text: str) -> None:
-    print("".join(char if char.isprintable() else " " for char in text), file=sys.stderr)
+    print(_printable(text), file=sys.stderr)
+
+
+def _printable(text: str) -> str:
+    return "".join(char if char.isprintable() else " " for char in text)
