@@ -39,6 +39,7 @@ from tests.packaging import tutor_sample
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
+from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
@@ -207,6 +208,10 @@ def shadowed_libraries(bundle: Path, process: int) -> set[str]:
 
 def test_frozen_subprocess_plays_video(bundle: Path, tmp_path: Path) -> None:
     assert_plays_video([str(bundle / "lms-desktop")], minimal_environment(tmp_path))
+
+
+def test_bundle_prints_and_reads_a_paper_test(bundle: Path, tmp_path: Path) -> None:
+    assert_prints_and_reads(partial(run, bundle, tmp_path), tmp_path)
 
 
 def test_frozen_subprocess_converts_files_to_pdf(

@@ -33,6 +33,7 @@ from tests.e2e.gui.driver import x_server
 from tests.e2e.lab import COURSE, Classroom, create_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.gateway_sample import assert_gateway_answers
+from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually, until
 from tests.support.programs import EXPECTED_REPORT, write_class
@@ -376,7 +377,7 @@ def test_tutor_add_on_generates_answers(
     assert status == 0, log
 
 
-def test_installed_program_autogrades_and_plays_video(
+def test_installed_program_autogrades_plays_video_and_reads_scans(
     release_files: list[Path], computer: Computer, options: str, tmp_path: Path
 ) -> None:
     status, log = computer.msiexec(f"/i {windows_path(release_files[0])} {options}")
@@ -388,6 +389,7 @@ def test_installed_program_autogrades_and_plays_video(
     assert result.returncode == 0, result.stdout
     assert json.loads((tmp_path / "out").read_bytes()) == EXPECTED_REPORT
     assert_plays_video(computer.command(program), computer.environment())
+    assert_prints_and_reads(partial(run_installed, computer), tmp_path, windows_path)
 
 
 async def title(classroom: Classroom) -> str:
