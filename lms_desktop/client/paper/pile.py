@@ -327,7 +327,8 @@ def _find_strays(
     pages: Sequence[PilePage], copy: CopyId | None, runs: Mapping[str, LoadedRun]
 ) -> list[ScriptProblem]:
     """Find the pages that are neither extra nor part of the student's copy."""
-    expects_codes = copy is not None or any(run.layout.copies[0].seed for run in runs.values())
+    is_quiz = any(printed.seed for run in runs.values() for printed in run.layout.copies)
+    expects_codes = is_quiz or copy is not None
     problems = []
     foreign = []
     for page in pages:

@@ -31,6 +31,7 @@ from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
 from lms_desktop.school.attendance.attendance import LessonChange
+from lms_desktop.school.audit.audit import list_last_erasures
 from lms_desktop.school.courses.assignments import AssignmentArchive, AssignmentClose
 from lms_desktop.school.courses.courses import CourseCreate
 from lms_desktop.school.courses.drafts import (
@@ -56,8 +57,9 @@ from lms_desktop.school.grading.grades import (
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.outcomes import Outcome, outcome_message
-from lms_desktop.school.paper.placements import UNASSIGNED, PileEdit
+from lms_desktop.school.paper.placements import UNASSIGNED, PileEdit, get_page_student
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
+from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
 from lms_desktop.school.recovery.orphans import replacement_client_session
 from lms_desktop.school.schema import Command, Trait, remap_ids
@@ -321,6 +323,8 @@ class _Restorer:
             first_new = change.details.first_new_person
             students = tuple(student if student < first_new else SPARE for student in content.students)
             content = replace(content, students=students)
+        elif isinstance(content, StoredScan):
+            await self._refuse_erased_scan(change, command)
         release = command.content.student is not None
         build = await prepare_save(
             self._session,
@@ -332,6 +336,14 @@ class _Restorer:
             linked_bytes=command.linked_bytes,
         )
         return replace(build(command_id), parts=command.parts)
+
+    async def _refuse_erased_scan(self, change: LostChange, command: RecordSave) -> None:
+        """A scan's command names no student, so look up whose page it is."""
+        course, stable_id, _student, page = command.address
+        for row in await self._session.query(get_page_student, course, stable_id, page):
+            (erasure,) = await self._session.query(list_last_erasures, (row.student,))
+            if erasure.covers(change.details.timestamp, command.content.erasure_stamp):
+                raise NotRestorableError(_("This student's data has been erased."))
 
     async def _rebuild_share(self, change: LostChange, command: RecordShare) -> Command:
         """Share again with the people who still exist. The rewrapper looks after groups."""

@@ -69,7 +69,7 @@ class PageEdit(Record):
 class PileEdit(Command):
     """Atomically change where pages are (instructors).
 
-    A page that is discarded or leaves its student takes the versions of their script that have it along.
+    If a page is discarded or leaves its student, the versions of their script that have it are deleted.
 
     Attributes:
         is_import: These are an import's proposals, which never override a page's existing placement.
@@ -99,12 +99,13 @@ CREATE TABLE IF NOT EXISTS school_page_placements (
 CREATE INDEX IF NOT EXISTS school_page_placements_student ON school_page_placements (student);
 """)
 
-_SCANS_OF_PLACEMENT: Final = f"""
+SCANS_OF_PLACEMENT_SQL: Final = f"""
     d.course = p.course AND d.type = '{SCANNED_PAGE}' AND d.student = 0 AND d.slot = p.page
     AND d.assignment = (SELECT stable_id FROM school_assignments a WHERE a.assignment = p.assignment)"""
+"""The condition that the ``school_records`` row ``d`` is a scan of the placement ``p``."""
 STUDENT_SCANS_SQL: Final = f"""
     SELECT i.position, i.command, i.size FROM school_page_placements p
-    CROSS JOIN school_records d ON {_SCANS_OF_PLACEMENT}
+    CROSS JOIN school_records d ON {SCANS_OF_PLACEMENT_SQL}
     CROSS JOIN school_items i ON i.item = d.item WHERE p.student = :person"""
 """Selects the log index, command kind and size of the scans that are placed with ``:person``."""
 _UPDATE: Final = """
@@ -185,6 +186,21 @@ class PlacementRow(Row):
 def list_placements(db: Database, assignment: int) -> list[PlacementRow]:
     """Return the placements of an assignment's scanned pages, in no particular order."""
     sql = f"""
-        SELECT p.*, EXISTS (SELECT 1 FROM school_records d WHERE {_SCANS_OF_PLACEMENT}) AS is_stored
+        SELECT p.*, EXISTS (SELECT 1 FROM school_records d WHERE {SCANS_OF_PLACEMENT_SQL}) AS is_stored
         FROM school_page_placements p WHERE p.assignment = ?"""
     return fetch_rows(PlacementRow, db.execute(sql, (assignment,)))
+
+
+class PageStudentRow(Row):
+    """The student with whom a page is placed."""
+
+    student: int
+
+
+@query
+def get_page_student(db: Database, course: int, stable_id: int, page: int) -> list[PageStudentRow]:
+    """Look up a page by the address of its scan. An unassigned one gives no rows."""
+    sql = """
+        SELECT p.student FROM school_assignments a CROSS JOIN school_page_placements p
+        ON p.assignment = a.assignment AND p.page = ? WHERE a.course = ? AND a.stable_id = ? AND p.student"""
+    return fetch_rows(PageStudentRow, db.execute(sql, (page, course, stable_id)))

@@ -8,7 +8,7 @@ from lms_desktop.assessment.paper.layout import MAX_PAGES, PageCode
 from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.paper.placements import MAX_PILE_PAGES, SCANNED_PAGE
+from lms_desktop.school.paper.placements import MAX_PILE_PAGES, SCANNED_PAGE, get_page_student
 from lms_desktop.school.people.erasures import require_written_after_erasure
 from lms_desktop.school.records import RecordBlob, RecordContent, RecordPolicy, RecordSave
 from lms_desktop.school.rules import CommandContext
@@ -50,11 +50,8 @@ class StoredScan(RecordContent):
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
         """Reject a page that was waiting while its student's data was erased."""
-        sql = """
-            SELECT p.student FROM school_assignments a CROSS JOIN school_page_placements p
-            ON p.assignment = a.assignment AND p.page = ? WHERE a.course = ? AND a.stable_id = ?"""
-        for (student,) in db.execute(sql, (command.slot, command.course, command.assignment)).fetchall():
-            require_written_after_erasure(db, student, command.content.erasure_stamp)
+        for row in get_page_student(db, command.course, command.address.assignment, command.slot):
+            require_written_after_erasure(db, row.student, command.content.erasure_stamp)
 
 
 class LostPage(RecordContent):

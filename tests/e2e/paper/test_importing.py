@@ -1,6 +1,7 @@
 """Importing real files into the pile."""
 
 import asyncio
+import re
 from io import BytesIO
 from pathlib import Path
 
@@ -12,6 +13,8 @@ from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.importing import ScanImportReport, ScanProgress, import_scans
 from lms_desktop.client.paper.pile import Pile, read_scan, read_thumbnail
 from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school.paper.scans import StoredScan
+from lms_desktop.school.records import list_records
 from tests.e2e.paper.room import PaperRoom
 from tests.support.async_tests import async_test
 from tests.support.scripts import page_jpeg
@@ -49,6 +52,33 @@ async def test_files_are_split_in_order_and_bad_ones_are_reported(room: PaperRoo
     page = pile.stacks[0][0]
     thumbnail = Image.open(BytesIO(await read_thumbnail(room.teacher, page)))
     assert thumbnail.height < Image.open(BytesIO(await read_scan(room.teacher, page))).height
+
+
+@async_test
+async def test_a_damaged_page_is_reported_and_keeps_its_place_in_the_split(
+    room: PaperRoom, tmp_path: Path
+) -> None:
+    scan = write_pdf(tmp_path / "scan.pdf", 4)
+    data = scan.read_bytes()
+    second_page = re.findall(rb"\d+ 0 R", data[data.index(b"/Kids") :])[1]
+    scan.write_bytes(data.replace(b" " + second_page, b" 0 0 R"))
+
+    report = await import_pairs(room, scan)
+    assert (report.added, report.unreadable) == (3, [("scan.pdf", 2)])
+    assert stack_sources(await room.pile()) == [[("scan.pdf", 0)], [("scan.pdf", 2), ("scan.pdf", 3)]]
+
+
+@pytest.mark.slow
+@async_test
+async def test_a_thousand_pages_add_little_to_the_log(room: PaperRoom, tmp_path: Path) -> None:
+    scan = write_pdf(tmp_path / "scan.pdf", 1_000)
+    before = (await room.teacher.status()).applied
+    assert (await import_pairs(room, scan)).added == 1_000
+    assert len((await room.pile()).stacks) == 500
+    rows = await room.teacher.query(list_records, StoredScan.TYPE, 0, room.course)
+    assert max(len(row.ciphertext) for row in rows) < 1_200
+    assert (await import_pairs(room, scan)).known == 1_000
+    assert (await room.teacher.status()).applied - before < 2_020
 
 
 @async_test

@@ -14,6 +14,7 @@ from PIL import Image
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
@@ -41,6 +42,7 @@ from lms_desktop.client.home_access import devices
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.messages import sending, threads
+from lms_desktop.client.paper import arranging
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -95,6 +97,7 @@ from tests.support.attendance import mark_lesson
 from tests.support.discussions import topic_content
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
+from tests.support.piles import RUN, add_scans, print_copies, read_as
 from tests.support.polling import eventually
 from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
@@ -135,6 +138,7 @@ class Story:
         await self._sit_exam()
         await self._reschedule_quiz()
         await self._score_script()
+        await self._sort_pile()
         await self._take_random_quiz()
         await self._correct_practice_quiz()
         await self._practise()
@@ -457,6 +461,20 @@ class Story:
         assert work is not None
         await unpublish_quiz(self.staff, work)
         await publish_quiz_draft(bank, slot, draft, publish_at=NO_DUE_DATE - 1)
+
+    async def _sort_pile(self) -> None:
+        """Yusuf's second page is lost, and a page without a code is discarded."""
+        staff = self.staff
+        student = self.yusuf.person.number
+        content = replace(self._assignment("On paper"), submission_type=SubmissionType.PAPER)
+        assignment = (await course.add_assignment(staff, course=self.course, content=content)).record_id
+        await print_copies(staff, course=self.course, assignment=assignment, students=[student])
+        pile, (_first, stray) = await add_scans(
+            staff, course=self.course, assignment=assignment, readings=[read_as(1, 1), None], file="scan.pdf"
+        )
+        pile = await arranging.discard_pages(staff, pile, [stray])
+        pile = await arranging.accept_missing(staff, pile, student, PageCode(RUN, 1, 2))
+        await arranging.confirm_scripts(staff, pile)
 
     async def _score_script(self) -> None:
         staff = self.staff

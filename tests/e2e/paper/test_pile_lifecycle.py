@@ -1,0 +1,292 @@
+"""Scanned pages through erasure, key resets, changes of staff and students, backups and recovery."""
+
+import asyncio
+from contextlib import closing
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from lms_desktop.client.audit.erasure import erase, find_personal_content
+from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.copy import copy_course, preview_copy
+from lms_desktop.client.courses.course import archive_course, enrol, get_assignment, unenrol
+from lms_desktop.client.courses.staff import set_staff
+from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.machines.restore import restore_school
+from lms_desktop.client.paper import arranging
+from lms_desktop.client.paper.pile import read_scan, read_thumbnail
+from lms_desktop.client.paper.print_runs import load_print_runs
+from lms_desktop.client.paper.scripts import load_script, read_page_image
+from lms_desktop.client.paper.staging import PageStager
+from lms_desktop.client.people.people import NewPerson, add_person, list_accounts, reinvite
+from lms_desktop.client.records import decrypt_records, load_records
+from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
+from lms_desktop.client.recovery.restorer import restore_changes
+from lms_desktop.client.session import Session
+from lms_desktop.demo.nodes import create_demo_nodes
+from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.paper.print_runs import SPARE, PrintRun
+from lms_desktop.school.paper.scans import StoredScan
+from lms_desktop.school.paper.scripts import Script
+from lms_desktop.school.records import list_records
+from tests.e2e.courses.test_groups import add_assistant, save_group
+from tests.e2e.lab import has_blob, sign_in
+from tests.e2e.laptop import Laptop, add_laptop
+from tests.e2e.machines.test_restore import back_up
+from tests.e2e.paper.room import PaperRoom
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.async_tests import async_test
+from tests.support.attendance import enrol_class
+from tests.support.orphans import abandoned_history, grading_row
+from tests.support.piles import print_copies, read_as
+from tests.support.polling import eventually
+from tests.support.scripts import page_jpeg
+
+
+async def erase_person(room: PaperRoom, person: int) -> None:
+    admin = room.classroom.admin
+    content = await find_personal_content(admin, person=person)
+    await erase(admin, entries=content.own, reason="Request", person=person)
+
+
+async def reset_passphrase(room: PaperRoom, person: int) -> Session:
+    admin = room.classroom.admin
+    school = room.classroom.school
+    (account,) = (row for row in await list_accounts(admin) if row.person == person)
+    return await school.first_sign_in(school.nodes[0], await reinvite(admin, person=account))
+
+
+async def first_image(room: PaperRoom, reader: Session, student: int) -> bytes:
+    script = await load_script(reader, course=room.course, assignment=room.assignment, student=student)
+    assert script is not None
+    return await read_page_image(reader, script.content.pages[0])
+
+
+@async_test
+async def test_erasing_a_student_erases_their_pages_wherever_they_are(room: PaperRoom) -> None:
+    teacher = room.teacher
+    (node,) = room.classroom.school.nodes
+    pile, (mia_1, mia_2, yusuf_1, yusuf_2) = await room.confirm_both()
+    pile, (rescan, discarded, misassigned) = await room.scan(read_as(1, 1), None, None, file="more.pdf")
+    pile = await arranging.attach_extra(teacher, pile, [discarded, misassigned], room.mia)
+    pile = await arranging.confirm_scripts(teacher, pile)
+    pile = await arranging.discard_pages(teacher, pile, [discarded])
+    pile = await arranging.assign_pages(teacher, pile, [misassigned], room.yusuf)
+    pile, (unconfirmed,) = await room.scan(read_as(1, 2), file="last.jpg")
+    scans = [pile.pages[page].scan for page in (mia_1, mia_2, rescan, discarded, unconfirmed)]
+    blobs = [blob.manifest for scan in scans for blob in (scan.blob, scan.thumbnail)]
+    assert all(has_blob(node, blob) for blob in blobs)
+
+    await erase_person(room, room.mia)
+
+    async def blobs_are_gone() -> bool:
+        return not any(has_blob(node, blob) for blob in blobs)
+
+    await eventually(blobs_are_gone)
+    pile, _pages = await room.scan(read_as(1, 1), read_as(1, 2), read_as(2, 1), read_as(2, 2))
+    assert list(pile.pages) == [yusuf_1, yusuf_2, misassigned]
+    assert await room.scripts() == {room.yusuf: [yusuf_1, yusuf_2, misassigned]}
+    assert await read_scan(teacher, pile.pages[misassigned]) == page_jpeg(misassigned)
+
+
+@async_test
+async def test_a_page_that_was_waiting_during_an_erasure_is_rejected(room: PaperRoom) -> None:
+    await room.print()
+    decryptor = room.teacher.decryptor
+    before = await decryptor.staff_recipient(room.course)
+    await erase_person(room, room.mia)
+    with (
+        patch.object(decryptor, "staff_recipient", return_value=before),
+        pytest.raises(CommandRejectedError) as rejection,
+    ):
+        await room.scan(read_as(2, 1), read_as(1, 1))
+    assert rejection.value.code == Outcome.WRITTEN_BEFORE_ERASURE
+    pile = await room.pile()
+    assert [page.placement.student for page in pile.pages.values()] == [room.yusuf]
+
+
+@async_test
+async def test_pages_outlast_resets_the_teachers_erasure_and_archiving_and_are_not_copied(
+    room: PaperRoom,
+) -> None:
+    before, (mia_1, *_others) = await room.confirm_both()
+    await room.release()
+    colleague = await room.add_colleague()
+    mia = await reset_passphrase(room, room.mia)
+    with pytest.raises(CannotDecryptError):
+        await room.seen_by(mia)
+    await Rewrapper(colleague).run()
+    assert await first_image(room, mia, room.mia) == page_jpeg(mia_1)
+
+    teacher = await reset_passphrase(room, room.teacher.person.number)
+    with pytest.raises(CannotDecryptError):
+        await room.pile(teacher)
+    await set_staff(colleague, course=room.course, people=[colleague.person.number, teacher.person.number])
+    await archive_course(teacher, course=room.course)
+    assert (await room.pile(teacher)).pages == before.pages
+
+    plan = await preview_copy(teacher, course=room.course, days=365)
+    copy, _problems = await copy_course(teacher, plan=plan, content=Course("Next year", "", ""))
+    for kind in (PrintRun, StoredScan, Script):
+        assert await load_records(teacher, kind, course=copy) == []
+
+    content = await find_personal_content(colleague, person=teacher.person.number)
+    entries = (*content.own, *content.published)
+    await erase(colleague, entries=entries, reason="Request", person=teacher.person.number)
+    after = await room.pile(colleague)
+    assert (after.pages, after.runs) == (before.pages, before.runs)
+    assert all(student.is_confirmed for student in after.students.values())
+
+
+@async_test
+async def test_a_student_without_keys_gets_their_script_with_their_grade(room: PaperRoom) -> None:
+    teacher = room.teacher
+    school = room.classroom.school
+    invitation = await add_person(room.classroom.admin, person=NewPerson("noor", "Noor Haddad"))
+    (noor,) = (row.person for row in await list_accounts(room.classroom.admin) if row.username == "noor")
+    await enrol(teacher, course=room.course, students=(noor,))
+    pile, pages = await room.scan(None)
+    pile = await arranging.assign_pages(teacher, pile, pages, noor)
+    await arranging.confirm_scripts(teacher, pile)
+    row = await grading_row(teacher, room.assignment, "Noor Haddad")
+    await grades.save_grade_draft(teacher, assignment=room.assignment, row=row, points=100, feedback="")
+
+    student = await school.first_sign_in(school.nodes[0], invitation)
+    assert await room.seen_by(student) is None
+    preview = await grades.preview_release(teacher, assignment=room.assignment)
+    await grades.release_grades(teacher, preview=preview)
+    await settle_outbox(teacher)
+    assert await room.seen_by(student) == pages
+
+
+@async_test
+async def test_an_assistant_has_only_the_confirmed_scripts_of_their_group(room: PaperRoom) -> None:
+    classroom = room.classroom
+    mia, yusuf = classroom.students
+    tom = await add_assistant(classroom)
+    await save_group(classroom, room.teacher, [mia], [tom])
+    _pile, (mia_1, mia_2, yusuf_1, yusuf_2) = await room.confirm_both()
+
+    pile = await room.pile(tom)
+    assert (pile.can_edit, pile.pages, list(pile.students)) == (False, {}, [room.mia])
+    assert await room.scripts(tom) == {room.mia: [mia_1, mia_2]}
+    assert await first_image(room, tom, room.mia) == page_jpeg(mia_1)
+    rows = await tom.query(list_records, StoredScan.TYPE, 0, room.course)
+    for outsider in (tom, mia):
+        contents = await decrypt_records(outsider, rows, StoredScan)
+        assert [isinstance(content, CannotDecryptError) for content in contents] == 4 * [True]
+    with pytest.raises(CommandRejectedError):
+        await PageStager.start(tom, course=room.course, assignment=room.assignment)
+    with pytest.raises(CommandRejectedError):
+        await arranging.attach_extra(tom, pile, [yusuf_1], room.mia)
+
+    await save_group(classroom, room.teacher, [yusuf], [tom])
+    assert await room.scripts(tom) == {room.yusuf: [yusuf_1, yusuf_2]}
+
+
+@async_test
+async def test_pages_prevent_unpublishing_and_stay_with_a_student_who_left(room: PaperRoom) -> None:
+    teacher = room.teacher
+    await room.print()
+    await unenrol(teacher, course=room.course, student=room.mia)
+    assert list((await room.pile()).students) == [room.yusuf]
+    pile, pages = await room.scan(read_as(1, 1), read_as(1, 2))
+    content = (await get_assignment(teacher, room.assignment)).content
+    with pytest.raises(CommandRejectedError) as rejection:
+        await drafts.unpublish(teacher, course=room.course, item_id=room.assignment, content=content)
+    assert rejection.value.code == Outcome.HAS_STUDENT_ACTIVITY
+    await arranging.confirm_scripts(teacher, pile)
+    assert await room.scripts() == {room.mia: pages}
+
+
+@pytest.mark.slow
+def test_a_laptop_prefetches_pages_and_says_that_sorting_needs_the_network(room: PaperRoom) -> None:
+    async def scenario(laptop: Laptop) -> None:
+        pile, (mia_1, *_others) = await room.confirm_both()
+        await laptop.catch_up()
+        await sign_in(room.classroom.school, room.teacher.person.username, laptop.node)
+        blobs = [blob for page in pile.pages.values() for blob in (page.scan.blob, page.scan.thumbnail)]
+        blobs += [run.record.blob for run in pile.runs.values()]
+
+        async def is_prefetched() -> bool:
+            return all(has_blob(laptop.node, blob.manifest) for blob in blobs)
+
+        await eventually(is_prefetched)
+        away = await laptop.restart_offline()
+        pile = await room.pile(away)
+        assert await read_thumbnail(away, pile.pages[mia_1]) == page_jpeg(mia_1)
+        assert await first_image(room, away, room.mia) == page_jpeg(mia_1)
+        with pytest.raises(InvalidInputError, match="network is unavailable"):
+            await arranging.discard_pages(away, pile, [mia_1])
+
+    with add_laptop(room.classroom) as laptop:
+        asyncio.run(scenario(laptop))
+
+
+@pytest.mark.slow
+@async_test
+async def test_a_lost_pile_is_restored_without_lost_accounts_or_erased_students(room: PaperRoom) -> None:
+    classroom = room.classroom
+    course = room.course
+    assignment = room.assignment
+    async with abandoned_history(classroom):
+        await enrol_class(classroom.admin, course, 1)
+        (lost,) = set((await room.pile()).students) - {room.mia, room.yusuf}
+        await print_copies(
+            room.teacher, course=course, assignment=assignment, students=[room.mia, lost, room.yusuf]
+        )
+        pile, (mia_1, mia_2, lost_1, _yusuf_1) = await room.scan(
+            read_as(1, 1), read_as(1, 2), read_as(2, 1), read_as(3, 1)
+        )
+        await arranging.confirm_scripts(room.teacher, pile)
+    teacher = await sign_in(classroom.school, room.teacher.person.username)
+    await eventually(lambda: count_lost_changes(teacher))
+    classroom.admin = await sign_in(classroom.school, classroom.admin.person.username)
+    await erase_person(room, room.yusuf)
+
+    failures = await restore_changes(teacher, (await load_lost_changes(teacher)).own)
+    assert list(failures.values()) == ["This student's data has been erased."]
+    pile = await room.pile(teacher)
+    assert set(pile.pages) == {mia_1, mia_2, lost_1}
+    assert pile.students[room.mia].is_confirmed
+    assert [[page.id for page in stack] for stack in pile.stacks] == [[lost_1]]
+    (run,) = await load_print_runs(teacher, course=course, assignment=assignment)
+    assert run.content.students == (room.mia, SPARE, room.yusuf)
+    await arranging.discard_pages(teacher, pile, [mia_2])
+    assert await room.scripts(teacher) == {}
+
+
+@pytest.mark.slow
+@async_test
+async def test_the_pile_and_scripts_survive_a_restore(room: PaperRoom, tmp_path: Path) -> None:
+    classroom = room.classroom
+    _pile, (mia_1, *_others) = await room.confirm_both()
+    await room.release()
+    before, (unassigned,) = await room.scan(None, file="photo.jpg")
+    share = tmp_path / "share"
+    share.mkdir()
+    await back_up(classroom.admin, share)
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
+    with closing(machine):
+        await machine.restart()
+        await restore_school(
+            machine.link,
+            backup=next(share.glob("*/*.list")),
+            recovery_key=read_recovery_key(classroom.school.folder / "recovery-kit.pdf"),
+            username=classroom.admin.person.username,
+            passphrase=classroom.passphrase(classroom.admin.person.username),
+            on_progress=lambda done, total: None,
+        )
+        await wait_for_voters((machine,))
+        teacher = await sign_in(classroom.school, room.teacher.person.username, machine)
+        pile = await room.pile(teacher)
+        assert (pile.pages, pile.runs) == (before.pages, before.runs)
+        assert await read_scan(teacher, pile.pages[unassigned]) == page_jpeg(unassigned)
+        mia = await sign_in(classroom.school, classroom.students[0].person.username, machine)
+        assert await first_image(room, mia, room.mia) == page_jpeg(mia_1)

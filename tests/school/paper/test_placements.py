@@ -1,0 +1,102 @@
+"""The rules that keep a scanned page with one student."""
+
+from lms_desktop.school.courses.assignments import AssignmentArchive
+from lms_desktop.school.grading.offline import grading_file_sizes
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.paper.placements import (
+    MAX_EDITS_PER_COMMAND,
+    MAX_PILE_PAGES,
+    SCANNED_PAGE,
+    SCRIPT,
+    PageEdit,
+    PageState,
+    PileEdit,
+    list_placements,
+)
+from lms_desktop.school.records import RecordSave, list_records
+from lms_desktop.school.schema import AttachedBlob
+from tests.school.world import Classroom, fake_encrypted_item, seed
+
+
+def place(room: Classroom, *edits: PageEdit, is_import: bool = False) -> None:
+    room.world.accept(room.instructor, PileEdit(room.assignment, edits, is_import))
+
+
+def script(room: Classroom, student: int, *pages: int, is_released: bool = False) -> RecordSave:
+    content = fake_encrypted_item(student=1) if is_released else fake_encrypted_item()
+    return RecordSave(SCRIPT, room.course, room.assignment, student, 0, None, content, parts=pages)
+
+
+def versions(room: Classroom) -> list[int]:
+    return [row.item for row in list_records(room.world.db, SCRIPT, 0, room.course, history=True)]
+
+
+def test_a_script_cannot_have_anothers_or_a_discarded_page(classroom: Classroom) -> None:
+    ann = classroom.ann
+    place(classroom, PageEdit(1, classroom.bo), PageEdit(2, ann, state=PageState.DISCARDED), PageEdit(3))
+    for page in (1, 2, 3):
+        assert (
+            classroom.world.reject(classroom.instructor, script(classroom, ann, page)) is Outcome.PAGE_MOVED
+        )
+
+
+def test_a_move_deletes_the_versions_with_the_page_and_earlier_unreleased_ones(classroom: Classroom) -> None:
+    ann = classroom.ann
+    place(classroom, *(PageEdit(page, ann) for page in (1, 2, 3)))
+    saves = (
+        script(classroom, ann, 1, is_released=True),
+        script(classroom, ann, 1, 2),
+        script(classroom, ann, 1, 3),
+        script(classroom, ann, 1),
+    )
+    released, *_others, newest = (classroom.world.accept(classroom.instructor, save) for save in saves)
+    place(classroom, PageEdit(1, ann, rank=2), PageEdit(2, state=PageState.REPLACED))
+    assert len(versions(classroom)) == 4
+    place(classroom, PageEdit(3, classroom.bo))
+    assert versions(classroom) == [released, newest]
+    place(classroom, PageEdit(1, state=PageState.DISCARDED))
+    assert versions(classroom) == []
+
+
+def test_an_import_never_overrides_a_decision(classroom: Classroom) -> None:
+    place(classroom, PageEdit(1, classroom.bo))
+    place(classroom, PageEdit(1, classroom.ann), is_import=True)
+    (row,) = list_placements(classroom.world.db, classroom.assignment)
+    assert (row.student, row.is_stored) == (classroom.bo, False)
+
+
+def test_pages_go_only_to_students_of_the_course(classroom: Classroom) -> None:
+    command = PileEdit(classroom.assignment, (PageEdit(1, classroom.ann), PageEdit(2, classroom.outsider)))
+    classroom.world.reject(classroom.instructor, command)
+    assert list_placements(classroom.world.db, classroom.assignment) == []
+
+
+def test_a_full_pile_takes_no_new_page_but_can_be_sorted(classroom: Classroom) -> None:
+    for start in range(1, MAX_PILE_PAGES, MAX_EDITS_PER_COMMAND):
+        place(classroom, *map(PageEdit, range(start, start + MAX_EDITS_PER_COMMAND)))
+    command = PileEdit(classroom.assignment, (PageEdit(MAX_PILE_PAGES + 1),))
+    assert classroom.world.reject(classroom.instructor, command) is Outcome.PILE_FULL
+    place(classroom, PageEdit(1, classroom.ann))
+
+
+def test_laptops_prefetch_the_pages_in_use_and_unreleased_ones_first(classroom: Classroom) -> None:
+    world = classroom.world
+    ann = classroom.ann
+    place(classroom, PageEdit(1, classroom.bo), PageEdit(2, ann), PageEdit(3, ann, state=PageState.DISCARDED))
+    for page in (1, 2, 3):
+        blob = AttachedBlob(seed(f"page {page}"), 100)
+        save = RecordSave(
+            SCANNED_PAGE,
+            classroom.course,
+            classroom.assignment,
+            None,
+            page,
+            None,
+            fake_encrypted_item(),
+            blob,
+        )
+        world.accept(classroom.instructor, save)
+    world.accept(classroom.instructor, script(classroom, ann, 2, is_released=True))
+    assert list(grading_file_sizes(world.db, classroom.instructor)) == [seed("page 1"), seed("page 2")]
+    world.accept(classroom.instructor, AssignmentArchive(classroom.assignment, True))
+    assert grading_file_sizes(world.db, classroom.instructor) == {}
