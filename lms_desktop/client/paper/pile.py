@@ -80,7 +80,7 @@ class ScriptProblem:
     Attributes:
         pages: The pages concerned. Repeated scans are oldest first.
         code: The printed page that is missing or repeated.
-        is_blocking: It prevents confirming. Only a rescan, which comes from another file, does not.
+        is_blocking: It prevents confirming. Only a rescan does not: another file with the same marks.
     """
 
     kind: ScriptProblemKind
@@ -310,17 +310,23 @@ def _page_codes(copy: CopyId | None, runs: Mapping[str, LoadedRun]) -> list[Page
 
 
 def _find_repeats(scans: Mapping[PageCode, Sequence[PilePage]]) -> list[ScriptProblem]:
-    """Two scans in one file are no rescan, and may be two students' photocopies of one copy."""
     return [
         ScriptProblem(
             ScriptProblemKind.REPEATED,
             tuple(repeated),
             code,
-            is_blocking=repeated[-1].scan.file == repeated[-2].scan.file,
+            is_blocking=not _is_rescan(repeated[-1].scan, repeated[-2].scan),
         )
         for code, repeated in scans.items()
         if len(repeated) > 1
     ]
+
+
+def _is_rescan(new: StoredScan, old: StoredScan) -> bool:
+    """Scans from one file, or with different clear marks, may be two students' photocopies of one copy."""
+    groups = zip(new.reading.bubbles, old.reading.bubbles, strict=False)
+    agree = all(a.needs_review or b.needs_review or a.marked == b.marked for a, b in groups)
+    return agree and new.file != old.file
 
 
 def _find_strays(

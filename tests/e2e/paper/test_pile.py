@@ -1,6 +1,7 @@
 """Sorting the pile and confirming scripts, on a real node."""
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.assessment.paper.readings import BubbleReading
@@ -124,6 +125,9 @@ async def test_a_rescan_waits_for_release_and_a_misassigned_page_is_withdrawn(ro
     await room.release()
     pile, (rescan,) = await room.scan(read_as(1, 2), file="rescan.jpg")
     assert (await room.scripts())[room.mia] == [mia_1, mia_2]
+    other_marks = replace(read_as(2, 1), bubbles=(BubbleReading((1,), needs_review=False),))
+    pile, _pages = await room.scan(other_marks, file="photocopy.jpg")
+    assert pile.students[room.yusuf].is_blocked
     pile = await arranging.confirm_scripts(teacher, pile)
     assert (await room.scripts())[room.mia] == [mia_1, rescan]
     assert pile.students[room.mia].is_confirmed

@@ -29,6 +29,7 @@ from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
+from lms_desktop.protocol.local import ActivateCourses
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
@@ -210,7 +211,7 @@ def test_a_laptop_prefetches_pages_and_says_that_sorting_needs_the_network(room:
     async def scenario(laptop: Laptop) -> None:
         pile, (mia_1, *_others) = await room.confirm_both()
         await laptop.catch_up()
-        await sign_in(room.classroom.school, room.teacher.person.username, laptop.node)
+        await laptop.node.link.call(ActivateCourses((room.course,), grader=room.teacher.person.number))
         blobs = [blob for page in pile.pages.values() for blob in (page.scan.blob, page.scan.thumbnail)]
         blobs += [run.record.blob for run in pile.runs.values()]
 
