@@ -100,7 +100,7 @@ def _print_test(options: argparse.Namespace) -> None:
     _require_unused(options.out)
     seed = secrets.token_bytes(16) if options.seed is None else options.seed.encode(errors="replace")
     copies = [CopyToPrint(name, derive_seed(seed, number)) for number, name in enumerate(_names(options), 1)]
-    title = options.title or options.questions.stem
+    title = (options.title or options.questions.stem).encode(errors="replace").decode()
     settings = PrintOptions(options.page_size, duplex=options.duplex, answer_sheet=options.answer_sheet)
     data = read_limited(options.questions, MAX_IMPORT_BYTES)
     if not data.startswith(b"%PDF-") and options.questions.suffix.lower() != ".pdf":

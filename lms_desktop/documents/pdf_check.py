@@ -35,7 +35,13 @@ def check_header_and_trailer(path: Path) -> str:
         tail = file.read()
     if b"%PDF-" not in head:
         return "not_pdf"
-    return "" if b"%%EOF" in tail and b"startxref" in tail else "truncated"
+    return "" if has_trailer(tail) else "truncated"
+
+
+def has_trailer(data: bytes) -> bool:
+    """Return whether the data ends as a complete PDF does."""
+    tail = data[-_TAIL_BYTES:]
+    return b"%%EOF" in tail and b"startxref" in tail
 
 
 def _parse(path: Path) -> dict[str, object]:

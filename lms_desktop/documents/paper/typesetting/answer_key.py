@@ -31,10 +31,12 @@ def key_entries(key: QuizKey, questions: Sequence[QuestionPieces]) -> KeyEntries
     )
 
 
-def key_group(texts: TextLayouts, heading: str, entries: KeyEntries, width: float) -> PieceGroup:
+def key_group(
+    texts: TextLayouts, heading: str, entries: KeyEntries, width: float, student: str = ""
+) -> PieceGroup:
     """Lay out the answers to one draw."""
-    title = texts.html(f'<p dir="ltr"><b>{escape(heading)}</b></p>', width).whole
-    title = stack((title, Piece(1 * MM)))
+    html = " · ".join(escape(part) for part in (heading, student) if part)
+    title = stack((texts.html(f'<p dir="ltr"><b>{html}</b></p>', width, name=student).whole, Piece(1 * MM)))
     return PieceGroup([title, *_rows(texts, entries, width)], continued=title)
 
 
@@ -43,7 +45,7 @@ def _rows(texts: TextLayouts, entries: KeyEntries, width: float) -> Iterator[Pie
     row = Piece(0)
     column = 0
     for label, answer in entries:
-        html = f'<p dir="ltr"><b>{label}</b>&nbsp; {escape(answer)}</p>'
+        html = f'<p dir="ltr"><b>{label})</b>&nbsp; {escape(answer)}</p>'
         text = texts.html(html, width, KEY_SIZE, _("Answer key"))
         span = min(int((text.natural_width + 3 * MM) // pitch) + 1, COLUMNS)
         if column + span > COLUMNS:

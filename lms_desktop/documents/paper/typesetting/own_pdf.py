@@ -14,7 +14,7 @@ from PySide6.QtCore import QSizeF, Qt
 from lms_desktop.documents.paper.printing import PrintError
 from lms_desktop.documents.paper.typesetting.pages import body_rect
 from lms_desktop.documents.paper.typesetting.pieces import PT
-from lms_desktop.documents.pdf_check import placeholder_kind
+from lms_desktop.documents.pdf_check import has_trailer, placeholder_kind
 from lms_desktop.documents.pdf_merge import load_pdf
 from lms_desktop.documents.preview.messages import OpenRequest, RenderRequest
 from lms_desktop.documents.preview.pdf_render import PdfHandler
@@ -28,6 +28,8 @@ class OwnPdf:
     """The teacher's PDF. The constructor and the methods raise `PrintError` if it cannot be read."""
 
     def __init__(self, data: bytes) -> None:
+        if not has_trailer(data):  # PDFium may open it, with some pages empty
+            raise _damaged_error()
         self._data = data
         with _pdf_errors():
             self._document = pypdfium2.PdfDocument(data)
@@ -123,6 +125,10 @@ def _pdf_errors() -> Iterator[None]:
                 _("The PDF is password-protected."),
                 hint=_("Save a copy without a password, then choose that file."),
             ) from error
-        raise PrintError(
-            _("The PDF is damaged and cannot be opened."), hint=_("Save it again, then choose that file.")
-        ) from error
+        raise _damaged_error() from error
+
+
+def _damaged_error() -> PrintError:
+    return PrintError(
+        _("The PDF is damaged and cannot be opened."), hint=_("Save it again, then choose that file.")
+    )

@@ -247,27 +247,31 @@ def _bubble_groups(placed: Sequence[PlacedContent]) -> tuple[BubbleGroup, ...]:
                 options=tuple(option for option, _ring in bubbles),
                 centres=tuple(_centre(ring) for _option, ring in bubbles),
                 radius=round(bubbles[0][1].width() / 2),
-                crop=_box(rect, BUBBLE_CROP_MARGIN),
+                crop=_box(_with_margin(rect, BUBBLE_CROP_MARGIN)),
             )
             groups.append(group)
     return tuple(groups)
 
 
 def _written_areas(placed: Sequence[PlacedContent]) -> tuple[WrittenArea, ...]:
-    """Return one area for each question, around all of its room on the page."""
-    areas: dict[WrittenCrop, QRectF] = {}
-    for rect, crop in placed:
+    """Return the room for each question. Lines that are next to each other form one area."""
+    areas: list[tuple[WrittenCrop, QRectF]] = []
+    for line, crop in placed:
         if isinstance(crop, WrittenCrop):
-            areas[crop] = areas.get(crop, rect).united(rect)
-    return tuple(
-        WrittenArea(crop.question, crop.item, _box(rect, WRITTEN_CROP_MARGIN)) for crop, rect in areas.items()
-    )
+            rect = _with_margin(line, WRITTEN_CROP_MARGIN)
+            if areas and areas[-1][0] == crop and areas[-1][1].intersects(rect):
+                rect = rect.united(areas.pop()[1])
+            areas.append((crop, rect))
+    return tuple(WrittenArea(crop.question, crop.item, _box(rect)) for crop, rect in areas)
 
 
 def _centre(rect: QRectF) -> Point:
     return round(rect.center().x()), round(rect.center().y())
 
 
-def _box(rect: QRectF, margin: float) -> Box:
-    outer = rect.adjusted(-margin, -margin, margin, margin).toRect()
-    return Box(outer.left(), outer.top(), outer.width(), outer.height())
+def _with_margin(rect: QRectF, margin: float) -> QRectF:
+    return rect.adjusted(-margin, -margin, margin, margin)
+
+
+def _box(rect: QRectF) -> Box:
+    return Box(round(rect.left()), round(rect.top()), round(rect.width()), round(rect.height()))

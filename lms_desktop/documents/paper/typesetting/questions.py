@@ -3,6 +3,7 @@
 The rings of one field are always in one piece, so that they are read from one page.
 """
 
+import math
 import textwrap
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
@@ -58,12 +59,10 @@ MAX_PIECE_HEIGHT: Final = 200 * MM
 """Fits on any page, below the heading of a continued question."""
 MAX_LABEL_HEIGHT: Final = 60 * MM
 MAX_INTRODUCTION_HEIGHT: Final = 40 * MM
+MAX_OPTION_COLUMNS: Final = 5
 LINES: Final = {Algebraic.kind(): 2, Essay.kind(): 10, FileUpload.kind(): 10}
 """The ruled lines for the types that need more than one."""
-MAX_SHEET_COLUMN_HEIGHT: Final = 219 * MM
-"""27 rows, which fit on Letter paper."""
 
-_ESSAY_KINDS: Final = (Essay.kind(), FileUpload.kind())
 _LABEL_SIZE: Final = 9 * PT
 _LEGEND_MIDDLE: Final = 3.1 * MM
 
@@ -75,13 +74,15 @@ class QuestionPieces:
         self.prompt = prompt
         self._texts = texts
         self._number = number
-        self._context = TextContext(_short_name(prompt.text), prompt.images, number)
+        self._has_blanks = prompt.kind == FillInBlanks.kind()
+        blank_prefix = f"{number}." if self._has_blanks else ""
+        self._context = TextContext(_short_name(prompt.text), prompt.images, blank_prefix)
 
     def group(self, width: float, *, with_answers: bool) -> PieceGroup:
         """Return the question, with its bubbles and ruled lines or else for use with an answer sheet."""
         indent = NUMBER_WIDTH if self._number else 0
         text = self._markdown(self.prompt.text, width - indent - (POINTS_WIDTH if self._number else 0))
-        below = [*self._notes(width - indent), *self._fields(width - indent, with_answers)]
+        below = [Piece(SPACE / 2), *self._notes(width - indent), *self._fields(width - indent, with_answers)]
         if self.prompt.attribution:
             source = self._texts.markdown(self.prompt.attribution, width - indent, self._context, SMALL_SIZE)
             below += [Piece(SPACE), *source.slices]
@@ -90,40 +91,30 @@ class QuestionPieces:
         continued = Piece(0)
         if self._number:
             pieces[0] = overlay(pieces[0], self._heading(text, width))
-            continued = self.continued(width)
+            continued = self._continued(width)
         if text.is_right_to_left:
             pieces = [piece.mirrored(width) for piece in pieces]
         return PieceGroup(pieces, continued)
 
-    def continued(self, width: float) -> Piece:
+    def label(self, index: int) -> str:
+        """Return the printed number of a field, such as "7" or "7.2"."""
+        has_parts = len(self.prompt.fields) > 1 or self._has_blanks
+        return f"{self._number}.{index + 1}" if has_parts else str(self._number)
+
+    def sheet_cells(self, width: float) -> list[Piece]:
+        """Return each field as it is on an answer sheet: its number, and its bubbles or ruled lines."""
+        return [
+            self._bubble_cell(index, width) if field.options else self._written_cell(index, width)
+            for index, field in enumerate(self.prompt.fields)
+        ]
+
+    def _continued(self, width: float) -> Piece:
         """Return the heading of a page on which the question continues."""
         heading = _("Question {number} (continued)").format(number=self._number)
         return stack((self._texts.html(f"<b>{escape(heading)}</b>", width).whole, Piece(SPACE)))
 
-    def label(self, index: int) -> str:
-        """Return the printed number of a field, such as "7" or "7.2"."""
-        has_parts = len(self.prompt.fields) > 1 or self.prompt.kind == FillInBlanks.kind()
-        return f"{self._number}.{index + 1}" if has_parts else str(self._number)
-
-    def sheet_cell(self, index: int, width: float) -> Piece:
-        """Return a field as it is on an answer sheet: its number, and its bubbles or ruled lines."""
-        field = self.prompt.fields[index]
-        if not field.options:
-            return self._written_cell(index, width)
-        bubbles = self._bubble_row(index, width - LABEL_WIDTH).moved(LABEL_WIDTH)
-        cell = overlay(self._label(index), bubbles)
-        if field.kind == MultipleChoice.kind():
-            note = self._note(_("Mark all that apply."), width - LABEL_WIDTH).moved(LABEL_WIDTH)
-            cell = stack((note, cell))
-        return cell.cropped(width, self._bubble_crop(index))
-
-    def sheet_lines(self, width: float) -> list[Piece]:
-        """Return the room for an essay on an answer sheet."""
-        line = self._ruled_line(width, LABEL_WIDTH)
-        return [overlay(self._label(0), line), *[line] * (LINES[self.prompt.kind] - 1)]
-
     def _heading(self, text: LaidOutText, width: float) -> Piece:
-        middle = min(text.first_line_middle, ROW_HEIGHT / 2)
+        middle = min(text.first_line_middle, 2 * ROW_HEIGHT)
         number = self._tight(f"<b>{self._number}.</b>")
         amount = f"{self.prompt.points / 100:g}".replace(".", decimal_separator())
         unit = _("1 point") if self.prompt.points == 100 else _("{points} points").format(points=amount)
@@ -144,10 +135,11 @@ class QuestionPieces:
 
     def _fields(self, width: float, with_answers: bool) -> Iterator[Piece]:
         fields = self.prompt.fields
-        if self.prompt.kind == FillInBlanks.kind():
+        if self._has_blanks:
             yield from self._blanks(width, with_answers)
         elif any(field.label for field in fields):
             yield from self._legend(fields[0], width)
+            yield Piece(SPACE)
             for index in range(len(fields)):
                 yield from self._labelled_row(index, width, with_answers)
         elif fields and fields[0].options:
@@ -186,16 +178,14 @@ class QuestionPieces:
         grid = stack(in_rows(cells, columns, width / columns))
         if grid.height > MAX_PIECE_HEIGHT:
             row = self._bubble_row(index, width).cropped(width, self._bubble_crop(index))
-            return [*self._legend(field, width), row]
+            return [*self._legend(field, width), row.moved(down=SPACE)]
         return [grid.cropped(width, self._bubble_crop(index))]
 
     def _option_texts(self, field: AnswerField, width: float, indent: float) -> tuple[int, list[LaidOutText]]:
-        """Return the most columns in which no option wraps, and the options in display order."""
+        """Return a number of columns in which no option wraps, and the options in display order."""
         sources = [option_text(field, option) for option, _source in field.displayed_options]
-        widths = [self._markdown(source, width - indent).natural_width + 2 for source in sources]
-        fitting = max(int(width // (indent + max(widths) + COLUMN_GAP)), 1)
-        rows = -(-len(sources) // min(fitting, 5))
-        columns = min(fitting, 4) if rows == 1 and len(sources) < 4 else -(-len(sources) // rows)
+        widths = [self._markdown(source, width - indent).natural_width for source in sources]
+        columns = _column_count(len(sources), int(width // (indent + max(widths) + COLUMN_GAP)))
         # At its natural width, right-to-left text stays beside its letter.
         return columns, [self._markdown(*option) for option in zip(sources, widths, strict=True)]
 
@@ -220,7 +210,7 @@ class QuestionPieces:
             return self._beside_label(index, self._markdown(field.label, room), _LEGEND_MIDDLE)
         row_width = len(field.options) * _bubble_pitch(field)
         widest = max(self._markdown(other.label, room).natural_width for other in self.prompt.fields)
-        text_width = min(widest + 2, room - row_width - COLUMN_GAP)
+        text_width = min(widest, room - row_width - COLUMN_GAP)
         if text_width >= min(widest, room / 3):
             text = self._markdown(field.label, text_width)
             if text.height <= MAX_LABEL_HEIGHT:
@@ -229,7 +219,7 @@ class QuestionPieces:
                 row = overlay(stack(self._beside_label(index, text, ROW_HEIGHT / 2)), bubbles)
                 return [row.cropped(left + row_width, self._bubble_crop(index))]
         pieces = self._beside_label(index, self._markdown(field.label, room), ROW_HEIGHT / 2)
-        last = stack((pieces[-1], self._bubble_row(index, room).moved(LABEL_WIDTH)))
+        last = stack((pieces[-1], self._bubble_row(index, room).moved(LABEL_WIDTH, SPACE / 2)))
         return [*pieces[:-1], last.cropped(width, self._bubble_crop(index))]
 
     def _beside_label(self, index: int, text: LaidOutText, middle: float) -> list[Piece]:
@@ -257,6 +247,13 @@ class QuestionPieces:
         is_single = self.prompt.fields[index].kind != MultipleChoice.kind()
         return BubbleCrop(self._number, self.prompt.item, index, is_single)
 
+    def _bubble_cell(self, index: int, width: float) -> Piece:
+        cell = overlay(self._label(index), self._bubble_row(index, width - LABEL_WIDTH).moved(LABEL_WIDTH))
+        if self.prompt.kind == MultipleChoice.kind():
+            note = self._note(_("Mark all that apply."), width - LABEL_WIDTH)
+            cell = stack((note.moved(LABEL_WIDTH), cell))
+        return cell.cropped(width, self._bubble_crop(index))
+
     def _written_cell(self, index: int, width: float) -> Piece:
         lines = [self._ruled_line(width, LABEL_WIDTH)] * LINES.get(self.prompt.fields[index].kind, 1)
         return overlay(self._label(index), stack(lines))
@@ -272,11 +269,11 @@ class QuestionPieces:
         return self._tight(f"<b>{option_letter(position)}</b>", SMALL_SIZE)
 
     def _note(self, note: str, width: float) -> Piece:
-        text = self._texts.html(f"<i>{escape(note)}</i>", width, SMALL_SIZE, self._context.name)
-        return text.whole.moved(down=SPACE / 2)
+        return stack((self._tight(f"<i>{escape(note)}</i>", SMALL_SIZE, width).whole, Piece(SPACE / 2)))
 
-    def _tight(self, html: str, size: int = BODY_SIZE) -> LaidOutText:
-        return self._texts.html(html, self._texts.html(html, 100 * MM, size).natural_width + 2, size)
+    def _tight(self, html: str, size: int = BODY_SIZE, width: float = 100 * MM) -> LaidOutText:
+        """Lay out text at its natural width, so that it keeps its place when the question is mirrored."""
+        return self._texts.html(html, self._texts.html(html, width, size).natural_width, size)
 
     def _markdown(self, text: str, width: float) -> LaidOutText:
         return self._texts.markdown(text, width, self._context)
@@ -307,40 +304,17 @@ def question_groups(
     return groups
 
 
-def answer_sheet_groups(
-    questions: Sequence[QuestionPieces], width: float, columns: int
-) -> Iterator[PieceGroup]:
-    """Lay out an answer sheet in the order of the questions. Essays interrupt the columns."""
-    pitch = (width + COLUMN_GAP) / columns
-    for is_essay, run in groupby(questions, lambda question: question.prompt.kind in _ESSAY_KINDS):
-        if is_essay:
-            yield from (PieceGroup(question.sheet_lines(width)) for question in run)
-            continue
-        cells = [
-            question.sheet_cell(index, pitch - COLUMN_GAP)
-            for question in run
-            for index in range(len(question.prompt.fields))
-        ]
-        while cells:
-            height = min(
-                max(sum(cell.height for cell in cells) / columns, ROW_HEIGHT), MAX_SHEET_COLUMN_HEIGHT
-            )
-            filled = [_take_column(cells, height).moved(column * pitch) for column in range(columns)]
-            yield PieceGroup([overlay(*filled)])
-
-
-def _take_column(cells: list[Piece], height: float) -> Piece:
-    """Remove cells from the start of the list, until they reach the height or would overflow the page."""
-    column: list[Piece] = []
-    top = 0.0
-    while cells and top < height - 1 and (not column or top + cells[0].height <= MAX_SHEET_COLUMN_HEIGHT):
-        top += cells[0].height
-        column.append(cells.pop(0))
-    return stack(column)
+def _column_count(options: int, fitting: int) -> int:
+    """Use as few rows as possible, and fill them evenly. Fewer than four options line up with four."""
+    most = min(max(fitting, 1), MAX_OPTION_COLUMNS)
+    if options <= most:
+        return min(max(options, 4), most)
+    rows = math.ceil(options / most)
+    return math.ceil(options / rows)
 
 
 def _centred(text: LaidOutText, middle: float) -> Piece:
-    return text.whole.moved(down=max(middle - text.height / 2, 0))
+    return text.whole.moved(down=max(middle - text.first_line_middle, 0))
 
 
 def _letter_width(field: AnswerField) -> float:
@@ -353,7 +327,7 @@ def _bubble_width(field: AnswerField) -> float:
 
 def _bubble_pitch(field: AnswerField) -> float:
     """A letter is nearer to its own ring than to the one before."""
-    return _bubble_width(field) + 3.4 * MM
+    return _bubble_width(field) + 3.2 * MM
 
 
 @lru_cache(maxsize=5_000)

@@ -19,6 +19,7 @@ from lms_desktop.documents.paper.printing import (
     PrintStep,
 )
 from lms_desktop.documents.paper.typesetting.answer_key import KeyEntries, key_entries, key_group
+from lms_desktop.documents.paper.typesetting.answer_sheet import answer_sheet_pages
 from lms_desktop.documents.paper.typesetting.own_pdf import OwnPdf
 from lms_desktop.documents.paper.typesetting.pages import (
     PAGE_SIZES,
@@ -30,7 +31,6 @@ from lms_desktop.documents.paper.typesetting.pages import (
 from lms_desktop.documents.paper.typesetting.pieces import MM, PieceGroup, paginate
 from lms_desktop.documents.paper.typesetting.questions import (
     QuestionPieces,
-    answer_sheet_groups,
     number_questions,
     question_groups,
 )
@@ -40,7 +40,6 @@ from lms_desktop.system.pipe_server import serve_requests
 
 MAX_RUN_PAGES: Final = 5_000
 QUESTION_GAP: Final = 4 * MM
-SHEET_GAP: Final = 2 * MM
 
 
 def main() -> int:
@@ -61,9 +60,10 @@ def _run(job: PrintJob) -> Iterator[PrintResponse]:
     set_language(job.language)
     printer = _RunPrinter(job)
     try:
-        yield from (
-            printer.print_pdf(job.source) if isinstance(job.source, bytes) else printer.print_quiz(job.source)
-        )
+        if isinstance(job.source, QuizKey):
+            yield from printer.print_quiz(job.source)
+        else:
+            yield from printer.print_pdf(job.source)
     except PrintError as error:
         yield PrintFailure(error.message, error.hint)
 
@@ -122,13 +122,8 @@ class _RunPrinter:
         return [PageBody(self._paper, page) for page in paginate(groups, area.height(), QUESTION_GAP)]
 
     def _answer_sheet(self, questions: Sequence[QuestionPieces]) -> list[PageBody]:
-        """Use a third column only if that saves a page."""
-        area = body_rect(self._paper)
-        choices = (
-            paginate(answer_sheet_groups(questions, area.width(), columns), area.height(), SHEET_GAP)
-            for columns in (2, 3)
-        )
-        return [PageBody(self._paper, page) for page in min(choices, key=len)]
+        pages = answer_sheet_pages(questions, body_rect(self._paper).size())
+        return [PageBody(self._paper, page) for page in pages]
 
     def _question_paper(self, questions: Sequence[QuestionPieces]) -> bytes:
         groups = question_groups(questions, plain_body_rect(self._paper).width(), with_answers=False)
@@ -142,8 +137,8 @@ class _RunPrinter:
             )
         groups = []
         for number, (copy, entries) in enumerate(zip(self._job.copies, answers, strict=True), 1):
-            heading = _("Copy {number}").format(number=number) + (f" · {copy.name}" if copy.name else "")
-            groups.append(key_group(self._texts, heading, entries, width))
+            heading = _("Copy {number}").format(number=number)
+            groups.append(key_group(self._texts, heading, entries, width, copy.name))
         return self._plain_pdf(groups, _("Answer key"))
 
     def _plain_pdf(self, groups: Sequence[PieceGroup], subtitle: str) -> bytes:

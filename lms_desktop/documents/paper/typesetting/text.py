@@ -12,7 +12,17 @@ from typing import Final, NamedTuple
 from xml.etree import ElementTree
 
 from PySide6.QtCore import QRectF, Qt, QUrl
-from PySide6.QtGui import QBitmap, QFont, QFontMetricsF, QImage, QPainter, QPixmap, QTextDocument, QTextOption
+from PySide6.QtGui import (
+    QFont,
+    QFontMetricsF,
+    QImage,
+    QPainter,
+    QPixmap,
+    QTextDocument,
+    QTextLine,
+    QTextOption,
+    qRgb,
+)
 
 from lms_desktop.assessment.prompts import ItemImage
 from lms_desktop.assessment.text import item_html
@@ -31,6 +41,7 @@ BODY_SIZE: Final = 10 * PT
 SMALL_SIZE: Final = 8 * PT
 FORMULA_SIZE: Final = 11 * PT  # its font has smaller letters
 FORMULA_PX: Final = 144  # per em, which is about 940 dpi
+FORMULA_MARGIN: Final = 0.08  # em
 CSS_PIXEL: Final = PT * 72 / 96
 SVG_ZOOM: Final = 4
 MAX_PICTURE_PIXELS: Final = 1_500_000
@@ -38,14 +49,13 @@ MAX_PICTURE_HEIGHT: Final = 100 * MM
 MIN_SLICE_HEIGHT: Final = 12 * MM
 MAX_SLICE_HEIGHT: Final = 180 * MM
 
+_CAPITAL_HEIGHT: Final = 0.73 * BODY_SIZE
 _STYLE: Final = """
-    p, ul, ol, dl, pre, blockquote, table, h1, h2, h3, h4, h5, h6 { margin-top: 35px; margin-bottom: 35px; }
-    h1, h2, h3 { font-size: 115px; }
-    h4, h5, h6 { font-size: 100px; }
+    p, ul, ol, dl, pre, blockquote, table, h4 { margin-top: 35px; margin-bottom: 35px; }
     blockquote, dd { margin-left: 170px; margin-right: 0; }
     pre, code { font-family: 'DejaVu Sans Mono'; font-size: 88px; }
     pre { white-space: pre-wrap; margin-left: 85px; }
-    b, strong, th, h1, h2, h3, h4, h5, h6 { font-weight: 600; }
+    b, strong, th, h4 { font-weight: 600; }
     a { color: black; }
     table { border-collapse: collapse; }
     td, th { border: 5px solid black; padding: 18px 45px; }
@@ -60,7 +70,7 @@ class LaidOutText:
         self._document = document
         self._scale = min(width / document.size().width(), 1.0)
         self.width = width
-        self.natural_width = min(document.idealWidth(), width)
+        self.natural_width = min(document.idealWidth() + 2, width)  # rounding must not make it wrap
         self.height = document.size().height() * self._scale
         self.is_right_to_left = document.firstBlock().textDirection() == Qt.LayoutDirection.RightToLeft
 
@@ -81,29 +91,30 @@ class LaidOutText:
 
     @cached_property
     def first_line_middle(self) -> float:
-        """Where a label beside the text belongs."""
-        top, bottom = min(self._lines(), default=(0, self.height))
-        return (top + bottom) / 2
+        """The height of the middle of the first line's capitals, where a label beside the text belongs."""
+        top, line = min(self._lines(), key=lambda entry: entry[0])
+        return top + (line.ascent() - _CAPITAL_HEIGHT / 2) * self._scale
 
     def _slice(self, top: float, bottom: float) -> Piece:
         rect = QRectF(0, 0, self.width, bottom - top)
         return Piece(bottom - top, (PlacedContent(rect, TextSlice(self._document, top, self._scale)),))
 
-    def _lines(self) -> Iterator[tuple[float, float]]:
+    def _lines(self) -> Iterator[tuple[float, QTextLine]]:
+        """Yield each line with the position of its top."""
         block = self._document.begin()
         while block.isValid():
             top = self._document.documentLayout().blockBoundingRect(block).top()
             for line in map(block.layout().lineAt, range(block.layout().lineCount())):
-                yield (top + line.y()) * self._scale, (top + line.y() + line.height()) * self._scale
+                yield (top + line.y()) * self._scale, line
             block = block.next()
 
     def _gaps(self) -> Iterator[float]:
         """Yield the heights that no line crosses. In a table, lines are also side by side."""
         reached = 0.0
-        for top, bottom in sorted(self._lines()):
+        for top, line in sorted(self._lines(), key=lambda entry: entry[0]):
             if top >= reached - 1:
                 yield (reached + top) / 2
-            reached = max(reached, bottom)
+            reached = max(reached, top + line.height() * self._scale)
 
 
 class TextContext(NamedTuple):
@@ -112,12 +123,12 @@ class TextContext(NamedTuple):
     Attributes:
         name: Identifies it in warnings.
         images: The pictures that it may show.
-        number: The number of its question, which labels the blanks.
+        blank_prefix: What precedes the number of each blank, such as "7.", or "" if it has no blanks.
     """
 
     name: str = ""
     images: Sequence[ItemImage] = ()
-    number: int = 0
+    blank_prefix: str = ""
 
 
 class _Picture(NamedTuple):
@@ -147,7 +158,9 @@ class TextLayouts:
         html = re.sub(
             r"<embed (\d+)>", lambda tag: self._embed(markup.embeds[int(tag[1])], width, context), markup.html
         )
-        html = BLANK_MARKER.sub(lambda blank: f"__<b>{context.number}.{blank[1]}</b>__", html)
+        html = re.sub(r"(</?)h[1-6]", r"\1h4", html)  # which is as large as the body
+        if context.blank_prefix:
+            html = BLANK_MARKER.sub(lambda blank: f"__<b>{context.blank_prefix}{blank[1]}</b>__", html)
         return self.html(html, width, size, context.name)
 
     def html(self, html: str, width: float, size: int = BODY_SIZE, name: str = "") -> LaidOutText:
@@ -243,17 +256,25 @@ def _draw_formula(formula: Formula) -> _Picture | None:
     if drawn is None:
         return None
     pixels_per_em = drawn.height / (drawn.ascent + drawn.descent)
-    # Qt puts the middle of an image a quarter of the x-height above the baseline.
-    middle = QFontMetricsF(print_font(BODY_SIZE)).xHeight() / 4 / FORMULA_SIZE
+    # Qt centres an image in its line. Once the image is the tallest thing there, the line's middle is a
+    # quarter of the x-height above the baseline.
+    metrics = QFontMetricsF(print_font(BODY_SIZE))
+    middle = metrics.xHeight() / 4 / FORMULA_SIZE
     above = drawn.ascent - middle
-    half = max(above, drawn.descent + middle)
-    image = QImage(drawn.width, round(2 * half * pixels_per_em), QImage.Format.Format_RGB32)
+    half = max(above, drawn.descent + middle, metrics.ascent() / FORMULA_SIZE - middle)
+    margin = round(FORMULA_MARGIN * pixels_per_em)
+    image = QImage(drawn.width + 2 * margin, round(2 * half * pixels_per_em), QImage.Format.Format_RGB32)
     image.fill(Qt.GlobalColor.white)
     ink = QImage(drawn.alpha, drawn.width, drawn.height, drawn.width, QImage.Format.Format_Alpha8)
     with QPainter(image) as painter:
-        painter.drawImage(0, round((half - above) * pixels_per_em), ink)
-    bitmap = QBitmap.fromImage(image, Qt.ImageConversionFlag.ThresholdDither)
-    return _Picture(QPixmap(bitmap), drawn.width / pixels_per_em * FORMULA_SIZE)
+        painter.drawImage(margin, round((half - above) * pixels_per_em), ink)
+    # With any other palette or format, Qt would store a JPEG.
+    palette = [qRgb(0, 0, 0), qRgb(255, 255, 255)]
+    bilevel = image.convertToFormat(
+        QImage.Format.Format_Mono, palette, Qt.ImageConversionFlag.ThresholdDither
+    )
+    pixmap = QPixmap.fromImage(bilevel, Qt.ImageConversionFlag.NoFormatConversion)
+    return _Picture(pixmap, image.width() / pixels_per_em * FORMULA_SIZE)
 
 
 def _decode_picture(data: bytes) -> _Picture | None:
