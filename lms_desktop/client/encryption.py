@@ -130,11 +130,14 @@ class FeedbackFiles(Record):
         return tuple(file.name for file in self.files)
 
 
+_SCRIPT_FIELD_BYTES = 9
+
+
 class GradeContent(ItemPlaintext):
     """The plaintext of a grade. `points` is in hundredths, or None if no score has been entered.
 
     `scale` is the assignment's scale when the grade was stored. Only stored grades have one: writers set it,
-    and readers call `at_scale`.
+    and readers call `at_scale`. The same goes for `script`, the `page_digest` of the script that was graded.
     """
 
     TYPE = GRADE
@@ -144,17 +147,19 @@ class GradeContent(ItemPlaintext):
     returned: FeedbackFiles | None = None
     rubric: RubricAssessment | None = None
     scale: PointScale = UNSCALED
+    script: Annotated[Count, Since(2)] = 0
 
     def at_scale(self, scale: PointScale) -> "GradeContent":
         """Convert a stored grade to the points of an assignment that now has `scale`."""
         if scale == self.scale:
-            return replace(self, scale=UNSCALED)
+            return replace(self, scale=UNSCALED, script=0)
         factor = scale / self.scale
         return replace(
             self,
             points=self.points and factor.apply(self.points),
             rubric=self.rubric and self.rubric.rescaled(factor),
             scale=UNSCALED,
+            script=0,
         )
 
     @property
@@ -173,6 +178,10 @@ class GradeContent(ItemPlaintext):
         if self.rubric is None:
             return super().padding_size
         return replace(self, rubric=None).padding_size + self.rubric.padding_size
+
+    def padding_size_at(self, rules_version: int) -> int:
+        """Pad like 0.1.0, which has no `script`, while the school may still have its apps."""
+        return self.padding_size if rules_version >= 2 else self.padding_size - _SCRIPT_FIELD_BYTES
 
 
 class OverrideContent(ItemPlaintext):

@@ -5,6 +5,7 @@ import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import groupby
 from typing import Generic, TypeVar
 
 from msgspec.structs import replace
@@ -371,12 +372,14 @@ async def release_records(
     rows: Sequence[RecordRow],
     students: Collection[int] | None = None,
     *,
+    requires: tuple[int, ...] = (),
     wait_s: float | None = None,
 ) -> list[WriteResult]:
     """Let students read versions of one course's records. Those who have never signed in are skipped.
 
     Args:
         students: Who gets every row. By default, each row goes to the student whom it is about.
+        requires: See `RecordShare`.
         wait_s: See `Session.send`.
 
     Raises:
@@ -390,7 +393,8 @@ async def release_records(
     for start in range(0, len(shares), MAX_RECORDS_PER_COMMAND):
         if keys := await wrap_for_students(session, shares[start : start + MAX_RECORDS_PER_COMMAND]):
             label = record_label(rows[0].type)
-            results.append(await session.send(RecordShare(rows[0].course, keys), label=label, wait_s=wait_s))
+            share = RecordShare(rows[0].course, keys, requires)
+            results.append(await session.send(share, label=label, wait_s=wait_s))
     return results
 
 
@@ -398,15 +402,23 @@ async def release_with_grades(
     session: Session, *, course: int, assignment: int, students: Collection[int]
 ) -> None:
     """Queue the release of these students' unreleased `Readers.WITH_GRADE` records that can be decrypted."""
+    due = await list_due_with_grades(session, course=course, assignment=assignment, students=students)
+    readable = [row for row, content in due if isinstance(content, RecordContent | UpdateRequiredError)]
+    for _type, rows in groupby(readable, key=lambda row: row.type):
+        await release_records(session, list(rows), wait_s=0)
+
+
+async def list_due_with_grades(
+    session: Session, *, course: int, assignment: int, students: Collection[int]
+) -> list[tuple[RecordRow, RecordContent | CannotDecryptError]]:
+    """Return these students' unreleased `Readers.WITH_GRADE` records with their contents, type by type."""
+    due: list[tuple[RecordRow, RecordContent | CannotDecryptError]] = []
     for kind in RECORD_TYPES.values():
         if kind.POLICY.readers is Readers.WITH_GRADE:
             rows = await session.query(list_records, kind.TYPE, session.person.number, course, assignment)
-            due = [row for row in rows if row.student in students and not row.is_released]
-            contents = zip(due, await decrypt_records(session, due, kind), strict=True)
-            readable = [
-                row for row, content in contents if isinstance(content, RecordContent | UpdateRequiredError)
-            ]
-            await release_records(session, readable, wait_s=0)
+            rows = [row for row in rows if row.student in students and not row.is_released]
+            due += zip(rows, await decrypt_records(session, rows, kind), strict=True)
+    return due
 
 
 async def wrap_for_students(

@@ -174,6 +174,7 @@ class Outcome(IntEnum):
     # Scanned pages.
     PILE_FULL = 610
     PAGE_MOVED = 611
+    RELEASE_OUTDATED = 620
 
     @property
     def message(self) -> str:
@@ -383,6 +384,9 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.PILE_FULL: N_("This assignment cannot hold more scanned pages. Use another one for the rest."),
     Outcome.PAGE_MOVED: N_("A colleague has just moved a page of this script. Check it and confirm again."),
+    Outcome.RELEASE_OUTDATED: N_(
+        "The script or its grade changed at the same time, so this was not released. Check it and try again."
+    ),
     Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
     Outcome.DEVICE_NOT_ALLOWED: N_(
         "This way of signing in is turned off for you. Use your passphrase at school."

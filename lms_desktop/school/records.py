@@ -78,6 +78,7 @@ from lms_desktop.wire import Record, Since
 MAX_RECORDS_PER_COMMAND = 300
 MAX_LINKED_BLOBS = 1_800
 MAX_RECORD_PARTS = 120
+MAX_SHARE_REQUIREMENTS = 2
 
 
 class Writers(Enum):
@@ -276,12 +277,17 @@ class SharedKey(Record):
 
 
 class RecordShare(Command):
-    """Atomically add recipients to versions of records (course staff). Obsolete versions are skipped."""
+    """Atomically add recipients to versions of records (course staff). Obsolete versions are skipped.
+
+    Attributes:
+        requires: Items, such as a grade, that each recipient must already have a key to, or get one here.
+    """
 
     TRAITS = Trait.RESTORABLE
 
     course: Number
     keys: Annotated[tuple[SharedKey, ...], length_range(1, MAX_RECORDS_PER_COMMAND)]
+    requires: Annotated[tuple[Number, ...], length_range(0, MAX_SHARE_REQUIREMENTS), Since(2)] = ()
 
 
 class RecordDelete(Command):
@@ -591,6 +597,14 @@ RECORD_KINDS = (RecordSave.KIND, OwnRecordSave.KIND)
 """The commands whose audit subject is a record type."""
 
 
+def _check_requirements(db: Database, command: RecordShare, shared: Sequence[SharedKey]) -> None:
+    granted = {(key.item, key.recipient) for key in shared}
+    needed = {(item, key.recipient) for item in command.requires for key in command.keys}
+    sql = "SELECT 1 FROM school_item_recipients WHERE item = ? AND recipient = ?"
+    for item, recipient in sorted(needed - granted):
+        require_row(db, Outcome.RELEASE_OUTDATED, sql, (item, recipient))
+
+
 @rule(RecordShare, 302, N_("{who} tried to share course records."), N_("{who} shared {items} in “{course}”."))
 def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext) -> RuleResult:
     changes = Changes.NOTHING
@@ -613,6 +627,7 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
             validate_student_wrapped_key(db, key.recipient, key.wrapped_key)
         changes |= policy.changes
         shared.append((key, policy.is_releasable))
+    _check_requirements(db, command, [key for key, _is_released in shared])
     for key, is_released in shared:
         set_recipient(db, key.item, key.recipient, key.wrapped_key)
         db.execute(

@@ -75,6 +75,7 @@ from tests.screens.materials import material_screens
 from tests.screens.programming import programming_screens
 from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.report_cards import report_card_screens
+from tests.screens.script_grading import script_grading_screens
 from tests.screens.student import (
     catching_up_screen,
     feedback_file_screens,
@@ -535,6 +536,7 @@ async def capture_all(
                 camera = Camera(folder / scheme, wanted, size)
                 await quiz_result_screens(camera, school)
                 await discussion_screens(camera, school)
+                await script_grading_screens(camera, school)
                 await report_card_screens(camera, school)
                 paths += camera.taken
         finally:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from io import BytesIO
 from random import Random
 
-from PIL import Image
+from PIL import Image, ImageDraw, ImageFont
 
 from lms_desktop.assessment.paper.layout import PrintedPage
 from lms_desktop.assessment.paper.readings import PageProblem, PageReading
@@ -21,6 +21,14 @@ def page_jpeg(seed: int = 0) -> bytes:
     """Return a small portrait page of grey blocks that differs for each seed."""
     blocks = Image.frombytes("L", (6, 8), Random(seed).randbytes(48))
     blocks.resize((420, 594), Image.Resampling.NEAREST).save(file := BytesIO(), "JPEG")
+    return file.getvalue()
+
+
+def written_page_jpeg(text: str) -> bytes:
+    """Return an A4 page with a student's answers, for screenshots."""
+    page = Image.new("L", (1240, 1754), 250)
+    ImageDraw.Draw(page).text((120, 160), text, 60, ImageFont.load_default(40), spacing=24)
+    page.save(file := BytesIO(), "JPEG")
     return file.getvalue()
 
 

@@ -76,7 +76,7 @@ async def save_file(stored: StoredFiles, file: FileEntry, folder: Path, relative
         FileWriteError: The file cannot be written.
     """
     if file.size <= PLAIN_CHUNK_BYTES:  # one thread hop, since a project can have thousands of these
-        await asyncio.to_thread(_save_small, folder, relative_path, await stored.read(file))
+        await asyncio.to_thread(save_bytes, folder, relative_path, await stored.read(file))
         return
     writer = await asyncio.to_thread(_AtomicWriter, folder, relative_path)
     try:
@@ -87,7 +87,8 @@ async def save_file(stored: StoredFiles, file: FileEntry, folder: Path, relative
         await asyncio.to_thread(writer.close)
 
 
-def _save_small(folder: Path, relative_path: str, data: bytes) -> None:
+def save_bytes(folder: Path, relative_path: str, data: bytes) -> None:
+    """Write a file atomically, without following links. It blocks, and raises `FileWriteError`."""
     with contextlib.closing(_AtomicWriter(folder, relative_path)) as writer:
         writer.write(data)
         writer.finish()

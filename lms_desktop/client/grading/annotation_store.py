@@ -12,10 +12,12 @@ from msgspec.structs import replace
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, CommandRejectedError
-from lms_desktop.client.records import load_records, release_records, save_record
+from lms_desktop.client.paper.annotations import page_positions
+from lms_desktop.client.records import LoadedRecord, load_records, release_records, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.school.grading.annotations import AnnotationBatch, AnnotationCopy, merge_batches
 from lms_desktop.school.grading.grades import list_released_grade_history
+from lms_desktop.school.paper.scripts import Script
 from lms_desktop.wire import Record, encode
 
 MAX_BATCH_BYTES: Final = 40_000
@@ -66,12 +68,13 @@ class AnnotationStore:
         self._sending = 0  # a slot to hide, because its edits still count as unsent
         self._to_compact: set[int] = set()  # students
         self._released: set[int | None] = set()  # submissions
+        self._released_scripts: dict[int, LoadedRecord[Script]] = {}  # by student, unless changed since
         self._releasing: set[int] = set()  # record versions
         self._read_lock = asyncio.Lock()
         self._send_lock = asyncio.Lock()
 
     def annotations(self, student: int) -> list[Annotation]:
-        """Return the annotations on all of a student's versions as of `load`, with later local edits."""
+        """Return the annotations on a student's versions or pages as of `load`, with later local edits."""
         return list(self._merge(student))
 
     def is_released(self, submission: int) -> bool:
@@ -116,17 +119,47 @@ class AnnotationStore:
         if self._compacted(student):
             self._to_compact.add(student)
         grades = await self._session.query(list_released_grade_history, self._assignment, student)
-        rows = [(record.row, record.content.submission) for record in records]
+        on_files = [record for record in records if not record.content.script_page]
         self._released |= {grade.submission for grade in grades}
-        self._released |= {submission for row, submission in rows if row.is_released}
-        missed = [
-            row
-            for row, submission in rows
-            if self.is_released(submission) and not row.is_released and row.item not in self._releasing
-        ]
+        self._released |= {record.content.submission for record in on_files if record.row.is_released}
+        await self._release([record for record in on_files if self.is_released(record.content.submission)])
+        if script := await self._load_released_script(student):
+            pages = page_positions(script.content)
+            on_pages = [record for record in records if record.content.script_page in pages]
+            await self._release(on_pages, requires=(script.row.item,))
+
+    async def _load_released_script(self, student: int) -> LoadedRecord[Script] | None:
+        """Return a student's annotated script, if they can read its newest version."""
+        scripts = []
+        sent = [batch.content for batch in self._batches[student].values()]
+        if any(batch.script_page for batch in (*sent, *map(_to_batch, self._edits_by_source(student)))):
+            scripts = await load_records(
+                self._session,
+                Script,
+                course=self._course,
+                assignment=self._assignment,
+                student=student,
+                skip_locked=True,
+            )
+        self._released_scripts.pop(student, None)
+        if scripts and scripts[0].row.is_released:
+            self._released_scripts[student] = scripts[0]
+        return self._released_scripts.get(student)
+
+    async def _release(
+        self, records: Sequence[LoadedRecord[AnnotationBatch]], requires: tuple[int, ...] = ()
+    ) -> None:
+        unreleased = [record.row for record in records if not record.row.is_released]
+        missed = [row for row in unreleased if row.item not in self._releasing]
         self._releasing |= {row.item for row in missed}
         with suppress(CommandRejectedError):  # retried when the page is next opened
-            await release_records(self._session, missed, wait_s=0)
+            await release_records(self._session, missed, requires=requires, wait_s=0)
+
+    def _is_released_at_once(self, student: int, batch: AnnotationBatch) -> bool:
+        if not batch.script_page:
+            return self.is_released(batch.submission)
+        script = self._released_scripts.get(student)
+        return script is not None and any(page.id == batch.script_page for page in script.content.pages)
 
     async def autosave(self) -> None:
         """Have what the ledger lacks written to the local disk shortly. Raises `FileWriteError`."""
@@ -154,16 +187,18 @@ class AnnotationStore:
         if errors:
             raise errors[0]
 
-    def _edits_by_submission(self, student: int) -> dict[int, list[AnnotationEdit]]:
-        edits: dict[int, list[AnnotationEdit]] = {}
+    def _edits_by_source(self, student: int) -> list[list[AnnotationEdit]]:
+        """Group a student's edits by submission or scanned page, which are released separately."""
+        edits: dict[tuple[int, int], list[AnnotationEdit]] = {}
         for edit in self._edits.values():
             if edit.student == student:
-                edits.setdefault(edit.annotation.submission, []).append(edit)
-        return edits
+                source = edit.annotation.submission, edit.annotation.script_page
+                edits.setdefault(source, []).append(edit)
+        return list(edits.values())
 
     def _merge(self, student: int) -> dict[Annotation, tuple[AnnotationCopy, ...]]:
         """This user's copies come first, so that an annotation keeps its ID while they edit it."""
-        unsent = {-key: _to_batch(edits) for key, edits in self._edits_by_submission(student).items()}
+        unsent = {-key: _to_batch(edits) for key, edits in enumerate(self._edits_by_source(student), 1)}
         sent = sorted(
             self._batches.get(student, {}).values(), key=lambda batch: batch.slot not in self._own_slots
         )
@@ -194,7 +229,7 @@ class AnnotationStore:
 
     async def _send_edits(self, student: int) -> None:
         await self.load(student)
-        for edits in self._edits_by_submission(student).values():
+        for edits in self._edits_by_source(student):
             for part in _split(edits):
                 slot = new_annotation_id()
                 batch = _to_batch(part)
@@ -223,7 +258,8 @@ class AnnotationStore:
             student=student,
             slot=slot,
             replaces=replaces,
-            release=self.is_released(content.submission),
+            release=self._is_released_at_once(student, content),
+            parts=(content.script_page,) if content.script_page else (),
         )
         async with self._read_lock:  # a concurrent load may predate this write
             batch = self._batches[student][slot] = _SentBatch(student, slot, sent.record_id, content)
@@ -244,6 +280,7 @@ def _to_batch(edits: Sequence[AnnotationEdit]) -> AnnotationBatch:
         edits[0].annotation.submission,
         tuple(edit.annotation for edit in edits if not edit.is_deletion),
         tuple(copy for edit in edits for copy in edit.replaces),
+        script_page=edits[0].annotation.script_page,
     )
 
 

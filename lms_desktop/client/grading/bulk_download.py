@@ -75,7 +75,7 @@ class DownloadResult:
         written: The number of files written.
         skipped: The number of files that already existed.
         modified: How many of the skipped files have local changes.
-        missing: The number of students without a submission.
+        missing: The number of students without a submission or script.
         failed: The (student name, reason) of each failed download.
     """
 
@@ -143,14 +143,19 @@ async def download_submissions(
     return DownloadResult(target, written, skipped, modified, missing, failures)
 
 
+def family_name_first(student: GradingRow) -> str:
+    """Return a name such as "Larsen, Mia", by which files sort like a class list."""
+    *first, last = student.name.split() or [student.username]
+    return f"{last}, {' '.join(first)}" if first else last
+
+
 def student_folder_name(student: GradingRow, version: SubmissionRow, *, shares_username: bool = False) -> str:
     """Return a folder name such as "Larsen, Mia (mia) - v2 - on time".
 
     The username keeps it unique even if the name is truncated. If two students share a username, their IDs
     are added.
     """
-    *first, last = student.name.split() or [student.username]
-    display_name = f"{last}, {' '.join(first)}" if first else last
+    display_name = family_name_first(student)
     number = f" {student.student}" if shares_username else ""
     timing = _("late") if version.is_late else _("on time")
     suffix = f"{number} ({student.username}) - v{version.number} - {timing}"

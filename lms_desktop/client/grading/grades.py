@@ -5,6 +5,8 @@ Of one grader's own edits, the last wins.
 
 A grade stays with the version that it was given for until staff choose another. The exceptions are quizzes,
 whose settings decide which attempt counts, and a zero for missing work, which gives way to the work.
+
+On paper, a grade records which pages it was given for, and is released with the script that the grader saw.
 """
 
 import asyncio
@@ -63,6 +65,17 @@ from lms_desktop.client.grading.rubric_scores import (
     load_rubric,
     rescore_grade,
 )
+from lms_desktop.client.grading.script_release import (
+    ScriptRelease,
+    find_stray_annotations,
+    release_scripts,
+    require_current_scripts,
+)
+from lms_desktop.client.grading.script_status import (
+    ScriptStatus,
+    count_unassigned_pages,
+    load_script_statuses,
+)
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.records import release_with_grades
 from lms_desktop.client.session import CommandRef, Session, WriteResult
@@ -115,6 +128,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
         saved_choice: The version that `saved_grade` is for. Without a grade, it is the current one.
         has_stale_zero: The grade is a zero for missing work, which has since arrived.
         first_post: In a discussion, which has no `versions`, the ID of the post that is the student's work.
+        script: On paper, which has no `versions` either, the student's work.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -133,6 +147,35 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     saved_choice: Annotated[VersionChoice, Since(2)] = VersionChoice()
     has_stale_zero: Annotated[bool, Since(2)] = False
     first_post: Annotated[int | None, Since(2)] = None
+    script: Annotated[ScriptStatus, Since(2)] = ScriptStatus()
+
+    @property
+    def has_script(self) -> bool:
+        """Whether the student has confirmed pages, even if the user cannot decrypt them."""
+        return bool(self.script.content.pages or self.script.error)
+
+    @property
+    def is_script_changed_since_grading(self) -> bool:
+        """Whether the draft grade was given for other pages.
+
+        Points entered before any page was scanned are for the paper itself. A zero may be for an absence.
+        """
+        grade = self.saved_grade
+        if grade is None or grade.is_blank or not self.has_draft_grade or self.script.error:
+            return False
+        if not self.script.saved_digest:
+            return self.has_script and grade.points == 0
+        return self.script.saved_digest != self.script.digest
+
+    @property
+    def is_script_changed_since_release(self) -> bool:
+        """Whether the grade is released, and the student does not see the script as it is now."""
+        return self.released is not None and self.script.differs_from_release
+
+    @property
+    def is_script_changed(self) -> bool:
+        """Whether staff must check the script again."""
+        return self.is_script_changed_since_grading or self.is_script_changed_since_release
 
     @property
     def current_version(self) -> SubmissionRow | None:
@@ -191,7 +234,9 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
 
     @property
     def has_unreleased_changes(self) -> bool:
-        """Whether the saved grade differs from what the student sees, or is for another version."""
+        """Whether the saved grade differs from what the student sees, or is for other work."""
+        if self.is_script_changed_since_release:
+            return True
         saved = self.saved_grade, self.saved_choice.submission
         return self.saved_grade is not None and saved != (self.released_grade, self.released_submission)
 
@@ -271,6 +316,11 @@ class ReleaseLine:
     reason: str
     has_conflict: bool = False
 
+    @property
+    def needs_check(self) -> bool:
+        """Whether staff must select it themselves, because the script has changed or is about to."""
+        return self.will_release and (self.row.is_script_changed or self.row.script.unconfirmed_pages > 0)
+
 
 @dataclass(frozen=True, slots=True)
 class ReleasePreview:
@@ -278,11 +328,13 @@ class ReleasePreview:
 
     Attributes:
         shows_answers_early: Results include a quiz's answer key, and some students still have attempts left.
+        unassigned_pages: How many scanned pages have no student yet.
     """
 
     assignment: int
     lines: tuple[ReleaseLine, ...]
     shows_answers_early: bool = False
+    unassigned_pages: int = 0
 
     def only_for(self, students: Collection[int]) -> "ReleasePreview":
         """Return a preview that withholds everyone else's grade, and all that is released with it."""
@@ -354,6 +406,7 @@ async def load_grading_list(
         rubric=rubric,
         concurrent_scores=concurrent,
         regrades=regrades,
+        scripts=await load_script_statuses(session, row, {status.student for status in statuses}),
     )
     rows = tuple(map(builder.build, statuses))
     return GradingList(row, course, rows, files.lists, files.generated, rubric, regrades)
@@ -383,6 +436,7 @@ class _StoredGrades:
     contents: dict[int, GradeContent]
     errors: dict[int, str]
     scale: PointScale
+    script_digests: dict[int, int]
 
 
 async def _load_stored_grades(
@@ -395,11 +449,13 @@ async def _load_stored_grades(
     scale = statuses[0].scale if statuses else assignment.content.scale
     contents = {}
     errors = {}
+    script_digests = {}
     for grade, result in zip(rows, decrypted, strict=True):
+        script_digests[grade] = grade_or_blank(result).script
         contents[grade] = grade_or_blank(result).at_scale(scale)
         if isinstance(result, CannotDecryptError):
             errors[grade] = str(result)
-    return _StoredGrades(rows, contents, errors, scale)
+    return _StoredGrades(rows, contents, errors, scale, script_digests)
 
 
 @dataclass(frozen=True, slots=True)
@@ -472,6 +528,7 @@ class _RowBuilder:
     rubric: Rubric | None
     concurrent_scores: Mapping[tuple[int, int], Scores]
     regrades: Regrades
+    scripts: Mapping[int, ScriptStatus]
 
     def build(self, status: SubmissionStatusRow) -> GradingRow:
         grades = self.grades
@@ -497,8 +554,18 @@ class _RowBuilder:
             has_regrade_request=bool(self.regrades.open_threads(status.student)),
             saved_choice=saved_choice,
             first_post=status.submission if status.is_topic else None,
+            script=self._script_status(status),
         )
         return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
+
+    def _script_status(self, status: SubmissionStatusRow) -> ScriptStatus:
+        if status.student not in self.scripts:
+            return ScriptStatus()
+        return replace(
+            self.scripts[status.student],
+            saved_digest=self.grades.script_digests.get(status.grade or 0, 0),
+            released_digest=self.grades.script_digests.get(status.released or 0, 0),
+        )
 
     def _read_autosave(
         self, status: SubmissionStatusRow, saved: GradeContent | None, saved_choice: VersionChoice
@@ -637,8 +704,8 @@ async def save_grade_content(
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
         if is_same and (last_sent := session.last_writes.get((GRADE, assignment, row.student))):
             is_same = last_sent not in await session.uncommitted_ids()
-        is_other_version = row.choice_for(content) != row.saved_choice
-        if not is_same or is_other_version or row.decryption_error:
+        is_other_work = row.choice_for(content) != row.saved_choice or row.is_script_changed_since_grading
+        if not is_same or is_other_work or row.decryption_error:
             return await _send_draft(session, row, content, replaces, autosaved)
         autosaved = await load_grade_form(session, assignment=assignment, student=row.student)
         if autosaved is not None and autosaved.content.at_scale(row.scale) == content:
@@ -728,7 +795,8 @@ async def save_rescored_drafts(
         on_progress(done, len(rescored))
         async with session.grade_locks[assignment, row.student]:
             if await _grade_to_replace(session, assignment, row) == row.grade:
-                graded = row.with_choice(row.saved_choice)
+                script = replace(row.script, digest=row.script.saved_digest)
+                graded = replace(row.with_choice(row.saved_choice), script=script)
                 await _send_draft(session, graded, content, row.grade, None, automatic=True)
     return await load_grading_list(session, assignment=assignment, previous=grading_list, former=former)
 
@@ -765,6 +833,10 @@ async def _send_draft(
     return sent
 
 
+def _as_stored(row: GradingRow, content: GradeContent) -> GradeContent:
+    return replace(content, scale=row.scale, script=row.script.digest)
+
+
 def _draft_write(
     row: GradingRow,
     content: GradeContent,
@@ -775,9 +847,7 @@ def _draft_write(
 ) -> BatchWrite:
     def build(command_id: CommandRef) -> GradeDraft:
         context = command_id.context(GRADE, row.course, row.assignment)
-        item = encrypt_item(
-            replace(content, scale=row.scale), context, staff=staff, student=None, item_key=item_key
-        )
+        item = encrypt_item(_as_stored(row, content), context, staff=staff, student=None, item_key=item_key)
         choice = row.choice_for(content)
         return GradeDraft(
             row.assignment, row.student, replaces, choice.submission, item, edited_at, choice.declined
@@ -800,6 +870,8 @@ async def preview_release(
         for lost, conflict in await load_grade_conflicts(session, assignment)
     }
     is_online = (await session.status()).quorum
+    scripts = {row.student: row.script for row in grading_list.rows}
+    strays = await find_stray_annotations(session, grading_list.row, scripts)
     for row in grading_list.rows:
         reason = _withhold_reason(row)
         if not (reason or is_online) and _is_zero_for_missing_work(row, row.saved_grade):
@@ -809,17 +881,22 @@ async def preview_release(
         will_release = not reason
         if row.student in conflicts:
             reason = " · ".join(filter(None, (conflicts[row.student], reason)))
+        elif will_release and row.is_on_paper:
+            reason = " · ".join(_script_warnings(row, has_strays=row.student in strays))
         elif will_release:
             reason = _release_warning(row)
         lines.append(ReleaseLine(row, will_release, reason, row.student in conflicts))
     return ReleasePreview(
-        assignment, tuple(lines), _shows_answers_early(grading_list, await session.now_ms())
+        assignment,
+        tuple(lines),
+        _shows_answers_early(grading_list, await session.now_ms()),
+        await count_unassigned_pages(session, grading_list.row),
     )
 
 
 def _shows_answers_early(grading_list: GradingList, now: int) -> bool:
     quiz = grading_list.row.quiz
-    if quiz is None or not quiz.show_answers:
+    if quiz is None or not quiz.show_answers or grading_list.row.content.is_on_paper:
         return False
     return any(
         len({version.attempt for version in row.versions}) < quiz.attempts
@@ -842,14 +919,30 @@ def _release_warning(row: GradingRow) -> str:
     return ""
 
 
+def _script_warnings(row: GradingRow, *, has_strays: bool) -> list[str]:
+    script = row.script
+    warnings = []
+    if row.is_script_changed:
+        warnings.append(_("script changed"))
+    if script.unconfirmed_pages:
+        warnings.append(_("pages not confirmed"))
+    elif not row.has_script:
+        warnings.append(_("absent") if script.content.is_absent else _("no script"))
+    if script.content.missing:
+        warnings.append(_("pages missing"))
+    if has_strays:
+        warnings.append(_("annotations on removed pages"))
+    return [*warnings, *filter(None, [_release_warning(row)])]
+
+
 async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[WriteResult, ...]:
     """Release exactly the previewed grades, by wrapping each grade's key for its student.
 
     Returns:
-        One sent command per batch.
+        One sent command per batch, and per unchanged grade that is released again with a changed script.
 
     Raises:
-        InvalidInputError: The preview has no grade to release.
+        InvalidInputError: The preview has no grade to release, or a script has changed since.
         CommandRejectedError: Since the preview, a grade was replaced or work arrived for a zero.
     """
     await session.decryptor.require_current_app()
@@ -857,10 +950,31 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
     if not students:
         raise InvalidInputError(_("There are no grades to release."), hint=_("Enter a grade first."))
     assignment = await get_assignment(session, preview.assignment)
-    rows = await session.query(list_assignment_grades, preview.assignment)
+    if assignment.content.is_on_paper:
+        await require_current_scripts(session, assignment, [_script_release(row) for row in students])
+    drafts = [row for row in students if row.has_draft_grade]
+    wrapped_keys = await _wrap_grade_keys(session, assignment, drafts)
+    sent = []
+    for start in range(0, len(drafts), limits.MAX_GRADES_PER_COMMAND):
+        batch = slice(start, start + limits.MAX_GRADES_PER_COMMAND)
+        count = len(drafts[batch])
+        label = ngettext("Release of {n} grade for “{title}”", "Release of {n} grades for “{title}”", count)
+        label = label.format(n=count, title=assignment.content.title)
+        sent.append(await session.send(GradeRelease(preview.assignment, wrapped_keys[batch]), label=label))
+        await _release_attached(session, assignment, drafts[batch])
+    for row in students:
+        if not row.has_draft_grade:
+            sent.append(await _release_again(session, row))
+    return tuple(sent)
+
+
+async def _wrap_grade_keys(
+    session: Session, assignment: AssignmentRow, students: Sequence[GradingRow]
+) -> tuple[GradeWrappedKey, ...]:
+    rows = await session.query(list_assignment_grades, assignment.assignment)
     grades = {row.grade: row for row in rows}
     members = {row.person: row for row in await _members_with_keys(session, assignment.course)}
-    arrived = await _find_arrivals(session, preview.assignment, students)
+    arrived = await _find_arrivals(session, assignment.assignment, students)
     wrapped_keys = []
     for student in students:
         grade = grades.get(student.grade or 0)
@@ -872,20 +986,38 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
         item_key = await session.decryptor.item_key_as_staff(grade, GRADE)
         wrapped_key = wrap_item_key(item_key, member.encryption, encryption_context(grade, GRADE))
         wrapped_keys.append(GradeWrappedKey(grade.grade, WrappedKey(member.key, wrapped_key)))
-    sent = []
-    for start in range(0, len(wrapped_keys), limits.MAX_GRADES_PER_COMMAND):
-        command = GradeRelease(
-            preview.assignment, tuple(wrapped_keys[start : start + limits.MAX_GRADES_PER_COMMAND])
-        )
-        count = len(command.grades)
-        label = ngettext("Release of {n} grade for “{title}”", "Release of {n} grades for “{title}”", count)
-        label = label.format(n=count, title=assignment.content.title)
-        sent.append(await session.send(command, label=label))
-        batch = {row.student for row in students[start : start + count]}
+    return tuple(wrapped_keys)
+
+
+async def _release_attached(session: Session, assignment: AssignmentRow, rows: Sequence[GradingRow]) -> None:
+    """Release the scripts, annotations and quiz results that go with each row's `grade`."""
+    if assignment.content.is_on_paper:
+        await release_scripts(session, assignment, [_script_release(row) for row in rows])
+    else:
+        students = {row.student for row in rows}
         await release_with_grades(
-            session, course=assignment.course, assignment=preview.assignment, students=batch
+            session, course=assignment.course, assignment=assignment.assignment, students=students
         )
-    return tuple(sent)
+
+
+def _script_release(row: GradingRow) -> ScriptRelease:
+    return ScriptRelease(row.student, row.name, row.script, row.grade or 0)
+
+
+async def _release_again(session: Session, row: GradingRow) -> WriteResult:
+    """Release an unchanged grade as a new revision, so that its student is told of the changed script."""
+    grade = row.saved_grade
+    if grade is None or await _grade_to_replace(session, row.assignment, row) != row.grade:
+        raise CommandRejectedError(Outcome.NOT_CURRENT, Outcome.NOT_CURRENT.message, location=row.name)
+    return await regrade(
+        session,
+        assignment=row.assignment,
+        row=row,
+        points=grade.points,
+        feedback=grade.feedback,
+        returned=grade.returned,
+        rubric=grade.rubric,
+    )
 
 
 async def _find_arrivals(session: Session, assignment: int, rows: Sequence[GradingRow]) -> set[int]:
@@ -918,13 +1050,17 @@ async def regrade(
 
     Raises:
         InvalidInputError: There is no grade to replace, the score or feedback is invalid, or it is a zero for
-            work that has or may have arrived.
+            work that has or may have arrived. Or the script is no longer the one in `row`.
     """
+    record = await get_assignment(session, assignment)
+    if record.content.is_on_paper:
+        await require_current_scripts(session, record, [_script_release(row)])
     async with _grade_lock(session, assignment, row) as autosaved:
         sent = await _send_regrade(
             session, assignment, row, GradeContent(points, feedback, returned, rubric=rubric), autosaved
         )
-    await release_with_grades(session, course=row.course, assignment=assignment, students={row.student})
+        grade = session.last_writes[GRADE, assignment, row.student]
+    await _release_attached(session, record, [replace(row, grade=grade)])
     return sent
 
 
@@ -973,7 +1109,7 @@ async def _send_regrade(
             replaces,
             choice.submission,
             encrypt_item(
-                replace(content, scale=row.scale),
+                _as_stored(row, content),
                 command_id.context(GRADE, course, assignment),
                 staff=staff,
                 student=student,
@@ -997,7 +1133,7 @@ async def _check_zero(session: Session, row: GradingRow, content: GradeContent) 
             location=row.name,
             hint=_("Grade the work, or keep the zero."),
         )
-    if row.current_submission is None and not (await session.status()).quorum:
+    if row.current_submission is None and not row.has_script and not (await session.status()).quorum:
         raise InvalidInputError(
             _("A zero for missing work cannot be released offline, because the work may have arrived."),
             location=row.name,
@@ -1082,11 +1218,11 @@ def _withhold_reason(row: GradingRow) -> str:  # noqa: C901  # a flat list of re
     """Return why a grade cannot be released, or an empty string if it can."""
     if row.saved_grade is None:
         return _("no grade yet")
-    if row.decryption_error:
+    if row.decryption_error or row.script.error:
         return _("cannot be opened")
     if not row.has_unreleased_changes:
         return _("already released")
-    if row.has_stale_zero:
+    if row.has_stale_zero or (row.is_script_changed_since_grading and not row.script.saved_digest):
         return _("zero, but work has arrived")
     if reason := _rubric_withhold_reason(row, row.saved_grade):
         return reason

@@ -8,8 +8,11 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.i18n import N_
-from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Writers
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.paper.placements import SCRIPT
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave, Writers
+from lms_desktop.school.rules import CommandContext, require_row
+from lms_desktop.school.schema import Database
 from lms_desktop.wire import Count, Since
 
 AnnotationCopy = tuple[int, int]
@@ -40,6 +43,16 @@ class AnnotationBatch(RecordContent):
     annotations: Annotated[tuple[Annotation, ...], Meta(max_length=5_000)]
     removed: Annotated[tuple[AnnotationCopy, ...], Meta(max_length=5_000)] = ()
     script_page: Annotated[Count, Since(2)] = 0
+
+    @classmethod
+    def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
+        """Release a batch at once only while the student can read its page, which is its only part."""
+        sql = """
+            SELECT 1 FROM school_records d CROSS JOIN school_record_parts p ON p.item = d.item AND p.part = ?
+            WHERE d.type = ? AND d.course = ? AND d.assignment = ? AND d.student = ? AND d.is_released"""
+        if command.content.student is not None:
+            for page in command.parts:
+                require_row(db, Outcome.RELEASE_OUTDATED, sql, (page, SCRIPT, *command.address[:3]))
 
 
 def merge_batches(batches: Mapping[int, AnnotationBatch]) -> dict[Annotation, tuple[AnnotationCopy, ...]]:

@@ -33,6 +33,7 @@ class AnnotatedView(QWidget):
     Attributes:
         layer: The open file's layer, or None if its type cannot be annotated.
         script: Places the stored annotations of the open file, if it is a script.
+        script_student: Whose script that is.
         selected: The annotation in the card. A new comment exists only here until it has text.
     """
 
@@ -54,6 +55,7 @@ class AnnotatedView(QWidget):
         self.selected: Annotation | None = None
         self.layer: AnnotationLayer | None = None
         self.script: ScriptGeometry | None = None
+        self.script_student = 0
         self.list = AnnotationList()
         self.list.hide()
         self.list.chosen.connect(lambda annotation: tasks.start(self._choose(annotation), key="open"))
@@ -69,6 +71,7 @@ class AnnotatedView(QWidget):
         await self.file.show_file(SCRIPT_FILE, document.pdf, f"{name}.pdf")
         if self.file.page_sizes:
             self.script = document.geometry(self.file.page_sizes)
+            self.script_student = document.record.row.student
             self.layer_changed.emit()
 
     def set_annotations(self, annotations: Sequence[Annotation]) -> None:

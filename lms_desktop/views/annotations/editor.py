@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple
 
@@ -14,12 +15,14 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.assessment.annotations import Annotation, AnnotationColour, AnnotationKind
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, annotation_store, new_annotation_id
 from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.paper.annotations import ScriptGeometry, page_positions
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.annotation_shapes import highlight_colour, ink_colour
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
 from lms_desktop.views.annotations.layers import LineLayer, PageLayer
+from lms_desktop.views.annotations.stray_annotations import StrayAnnotationsBanner
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import attach_menu, hbox, icon_button, label, shortcut
 
@@ -48,8 +51,11 @@ class _UndoStep(NamedTuple):
 class AnnotationEditor(QWidget):
     """The toolbar that edits the annotations in an `AnnotatedView`.
 
+    It works on a script's annotations as `ScriptGeometry.place` returns them, and stores them by page.
+
     Attributes:
         notice: A label about annotations on other versions and about release, for the page to place.
+        strays: Likewise, a banner about annotations on pages that have left the student's script.
     """
 
     def __init__(self, page: Page, view: AnnotatedView, assignment: int) -> None:
@@ -60,7 +66,9 @@ class AnnotationEditor(QWidget):
         self.store = annotation_store(page.session, assignment)
         self.notice = label("", "small", wrap=True)
         self.notice.hide()
+        self.strays = StrayAnnotationsBanner(page, self._delete_strays)
         self._row: GradingRow | None = None
+        self._scripts: dict[int, ScriptGeometry] = {}  # by version
         self._students: dict[int, int] = {}  # by submission; a highlight can arrive after moving on
         self._tool: AnnotationKind | None = None
         self._colours: dict[AnnotationKind | None, AnnotationColour] = {
@@ -147,16 +155,19 @@ class AnnotationEditor(QWidget):
         return files.version if isinstance(files, DecryptedSubmission) else None
 
     @property
+    def _source(self) -> int | None:
+        """The `Annotation.submission` for the displayed file. None for a returned file."""
+        if self._view.script is not None:
+            return self._view.script.version
+        return None if self._version is None else self._version.submission
+
+    @property
     def _colour(self) -> AnnotationColour:
         tool = None if isinstance(self._view.layer, LineLayer) else self._tool
         return self._colours.get(tool, AnnotationColour.YELLOW)
 
     def _is_in_open_file(self, annotation: Annotation) -> bool:
-        version = self._version
-        return version is not None and (annotation.submission, annotation.path) == (
-            version.submission,
-            self._view.file.path,
-        )
+        return annotation.submission == self._source and annotation.path == self._view.file.path
 
     def _latest_step(self, steps: deque[_UndoStep]) -> _UndoStep | None:
         return next(
@@ -212,8 +223,19 @@ class AnnotationEditor(QWidget):
             self._view.file.focus()
             self._change(selected, delete=True)
 
+    def _delete_strays(self, student: int, strays: Sequence[Annotation]) -> None:
+        for annotation in strays:
+            self._apply(AnnotationEdit(student, annotation, is_deletion=True))
+        self.send()
+
+    def _annotations_on(self, source: int) -> list[Annotation]:
+        stored = self.store.annotations(self._students[source])
+        if source in self._scripts:
+            return self._scripts[source].place(stored)
+        return [annotation for annotation in stored if annotation.submission == source]
+
     def _stored(self, annotation: Annotation) -> Annotation | None:
-        stored = self.store.annotations(self._students[annotation.submission])
+        stored = self._annotations_on(annotation.submission)
         return next((other for other in stored if other.id == annotation.id), None)
 
     def _change(self, annotation: Annotation, *, delete: bool = False, merge: bool = False) -> bool:
@@ -232,23 +254,22 @@ class AnnotationEditor(QWidget):
         return True
 
     def _apply(self, edit: AnnotationEdit) -> None:
+        if script := self._scripts.get(edit.annotation.submission):
+            edit = replace(edit, annotation=script.anchor(edit.annotation))
         self.store.edit(edit)
         self._context.run_in_background(self.store.autosave())
         self._idle_timer.start()
         self._update()
 
     def _update(self) -> None:
-        version = self._version
+        self._remember_source()
+        source = self._source
         layer = self._view.layer
-        annotations = []
-        if version is not None:
-            self._students[version.submission] = version.student
-            annotations = self.store.annotations(version.student)
-        self._view.set_annotations([a for a in annotations if version and a.submission == version.submission])
+        self._view.set_annotations([] if source is None else self._annotations_on(source))
         if layer is not None:
             layer.tool = self._tool
-            layer.new_annotation = partial(self._new_annotation, version.submission) if version else None
-        can_annotate = version is not None and layer is not None
+            layer.new_annotation = None if source is None else partial(self._new_annotation, source)
+        can_annotate = source is not None and layer is not None
         has_pages = isinstance(layer, PageLayer)
         for tool, tool_button in self._tool_buttons.items():
             tool_button.setEnabled(can_annotate and (has_pages or tool in (None, AnnotationKind.COMMENT)))
@@ -257,20 +278,37 @@ class AnnotationEditor(QWidget):
         self._colour_button.setIcon(self._swatches[self._colour])
         self._undo_button.setEnabled(self._latest_step(self._undo) is not None)
         self._redo_button.setEnabled(self._latest_step(self._redo) is not None)
-        self._update_notice(version, {annotation.submission for annotation in annotations})
+        if self._row is not None:
+            self._update_notice(self._row)
+            self._update_strays(self._row)
 
-    def _update_notice(self, version: SubmissionRow | None, annotated: set[int]) -> None:
-        row = self._row
+    def _remember_source(self) -> None:
+        if (script := self._view.script) is not None:
+            self._scripts[script.version] = script
+            self._students[script.version] = self._view.script_student
+        elif (version := self._version) is not None:
+            self._students[version.submission] = version.student
+
+    def _update_notice(self, row: GradingRow) -> None:
+        source = self._source
         sentences = []
-        if row is not None and version is not None and row.student == version.student:
-            annotated = annotated - {version.submission}
+        if source is not None and self._students[source] == row.student:
+            annotated = {annotation.submission for annotation in self.store.annotations(row.student)} - {
+                source
+            }
             if other := next((other for other in row.versions if other.submission in annotated), None):
                 text = _("Version {number} has annotations. Select that version to see them.")
                 sentences.append(text.format(number=other.number))
-            if self.store.is_released(version.submission):
+            if self.store.is_released(source) or (row.script.row is not None and row.script.row.is_released):
                 sentences.append(_("The grade is released, so the student sees new annotations right away."))
         self.notice.setText(" ".join(sentences))
         self.notice.setVisible(bool(sentences))
+
+    def _update_strays(self, row: GradingRow) -> None:
+        pages = page_positions(row.script.content)
+        on_pages = [mark for mark in self.store.annotations(row.student) if mark.script_page]
+        strays = [mark for mark in on_pages if mark.script_page not in pages]
+        self.strays.show_strays(row.student, [] if row.script.error else strays)
 
 
 def _swatch(colour: AnnotationColour) -> QIcon:

@@ -34,7 +34,7 @@ class ReleaseDialog(Dialog):
 
     Args:
         already_released: The students whose grade is unchanged.
-        student: The only one to select at first. By default, all are.
+        student: The only one to select at first. By default, all are, unless their script needs a check.
     """
 
     def __init__(
@@ -54,7 +54,8 @@ class ReleaseDialog(Dialog):
         self._preview = preview
         self._ready = frozenset(line.row.student for line in preview.lines if line.will_release)
         self._already_released = {line.row.student for line in preview.lines} & already_released - self._ready
-        self._selected = self._ready if student is None else self._ready & {student}
+        to_check = {line.row.student for line in preview.lines if line.needs_check}
+        self._selected = self._ready - to_check if student is None else self._ready & {student}
         self._changes: Sequence[changes.GradeChange] = ()
         self._summary = Banner()
         self._effects = ChangesTable("release.changes", 4)
@@ -70,6 +71,7 @@ class ReleaseDialog(Dialog):
         conflicts = [f"{line.row.name} ({line.reason})" for line in preview.lines if line.has_conflict]
         self.add(conflict_banner(conflicts), self._summary, _stale_zero_banner(preview))
         self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))
+        self.add(_script_banner(preview))
         self.add(self.table, actions, self._effects, None)
         if self._ready:
             self.tasks.start(self._load_changes(), on_error=self.show_error)
@@ -188,6 +190,7 @@ class RegradeDialog(Dialog):
             hbox(before, after, gap=12),
             label(_("The previous grade stays in the grade history."), "muted", wrap=True),
         )
+        self.add(script_update_banner(student))
         effects = ChangesTable("correction.changes")
         self.add(effects)
         self.tasks.start(effects.preview_grade(context, student, content), on_error=self.show_error)
@@ -262,6 +265,44 @@ def _outdated_banner(preview: api.ReleasePreview) -> Banner:
         count,
     )
     return Banner(text.format(n=count) if count else "", "warning")
+
+
+def _script_banner(preview: api.ReleasePreview) -> Banner:
+    sentences = []
+    if count := sum(line.needs_check for line in preview.lines):
+        text = ngettext(
+            "{n} script has changed or has unconfirmed pages. Check it before you select it.",
+            "{n} scripts have changed or have unconfirmed pages. Check them before you select them.",
+            count,
+        )
+        sentences.append(text.format(n=count))
+    if count := sum(line.will_release and bool(line.row.script.content.missing) for line in preview.lines):
+        text = ngettext("{n} script has missing pages.", "{n} scripts have missing pages.", count)
+        sentences.append(text.format(n=count))
+    if count := preview.unassigned_pages:
+        text = ngettext(
+            "{n} scanned page has no student yet.", "{n} scanned pages have no student yet.", count
+        )
+        sentences.append(text.format(n=count))
+    return Banner(" ".join(sentences), "warning")
+
+
+def describe_unconfirmed_pages(student: GradingRow) -> str:
+    """Warn that some of a student's scanned pages are not in their script, or return "" if all are."""
+    count = student.script.unconfirmed_pages
+    text = ngettext(
+        "{n} scanned page of this student is not confirmed, so it is not in the script.",
+        "{n} scanned pages of this student are not confirmed, so they are not in the script.",
+        count,
+    )
+    return text.format(n=count) if count else ""
+
+
+def script_update_banner(student: GradingRow) -> Banner:
+    """Say what updating a released grade does to the student's script. It is hidden if nothing."""
+    is_changed = student.is_script_changed_since_release and student.has_script
+    changed = _("The student also gets the changed script.") if is_changed else ""
+    return Banner(f"{changed} {describe_unconfirmed_pages(student)}".strip(), "warning")
 
 
 def _answer_key_banner(preview: api.ReleasePreview) -> Banner:

@@ -1,4 +1,4 @@
-"""Progress dialog for downloading all submissions of an assignment."""
+"""Progress dialog for downloading all submissions or scripts of an assignment."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QProgressBar, QSizePolicy, QWidget
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.grading import bulk_download as api
 from lms_desktop.client.grading.grades import GradingList
+from lms_desktop.client.grading.script_download import download_scripts
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_actions import show_folder
@@ -18,14 +19,15 @@ from lms_desktop.views.widgets.dialogs import Dialog
 
 
 class BulkDownloadDialog(Dialog):
-    """Starts downloading when opened. A cancelled download keeps its files and can be resumed."""
+    """Starts downloading when opened. A cancelled download keeps its files. Submissions can be resumed."""
 
     def __init__(
         self, parent: QWidget, context: PageContext, grading_list: GradingList, folder: Path
     ) -> None:
-        super().__init__(
-            parent, "bulk", _("Download all submissions"), _("&Close"), context.messages, width=560
-        )
+        is_on_paper = grading_list.row.content.is_on_paper
+        title = _("Download all scripts") if is_on_paper else _("Download all submissions")
+        super().__init__(parent, "bulk", title, _("&Close"), context.messages, width=560)
+        self._is_on_paper = is_on_paper
         self._context = context
         self._grading_list = grading_list
         self._folder = folder
@@ -41,7 +43,8 @@ class BulkDownloadDialog(Dialog):
         self._open_button = button(
             _("&Open folder"), "bulk.open", icon_name="open", on_click=lambda: self._show_folder()
         )
-        self._resume_button = button(_("&Resume"), "bulk.resume", icon_name="download", on_click=self._start)
+        resume = _("&Start again") if is_on_paper else _("&Resume")
+        self._resume_button = button(resume, "bulk.resume", icon_name="download", on_click=self._start)
         self.add(
             vbox(self._count, self.bar, self._name, gap=6),
             self.outcome,
@@ -60,15 +63,13 @@ class BulkDownloadDialog(Dialog):
         self._resume_button.hide()
         self.submit_button.setEnabled(False)
         self.cancel_button.setVisible(True)
-        self._show_progress(
-            api.DownloadProgress(
-                0, sum(row.current_version is not None for row in self._grading_list.rows), ""
-            )
-        )
+        total = sum(row.current_version is not None or row.has_script for row in self._grading_list.rows)
+        self._show_progress(api.DownloadProgress(0, total, ""))
         self.tasks.start(self._download(), key="download", on_error=self._on_error)
 
     async def _download(self) -> None:
-        result = await api.download_submissions(
+        download = download_scripts if self._is_on_paper else api.download_submissions
+        result = await download(
             self._context.session,
             assignment=self._grading_list.row.assignment,
             folder=self._folder,
@@ -80,11 +81,12 @@ class BulkDownloadDialog(Dialog):
             "{n} edited files kept",
             result.modified,
         )
+        missing = _("{n} without a script") if self._is_on_paper else _("{n} not submitted")
         parts = [
             ngettext("{n} file downloaded", "{n} files downloaded", result.written).format(n=result.written),
             *([_("{n} already downloaded").format(n=result.skipped)] if result.skipped else []),
             *([modified.format(n=result.modified)] if result.modified else []),
-            *([_("{n} not submitted").format(n=result.missing)] if result.missing else []),
+            *([missing.format(n=result.missing)] if result.missing else []),
         ]
         self.outcome.set_message(", ".join(parts) + ".", "warning" if result.failed else "success")
         lines = [f"{name}: {reason}" for name, reason in result.failed]
@@ -107,9 +109,8 @@ class BulkDownloadDialog(Dialog):
     def _stop(self) -> None:
         """Cancel the download, leaving the dialog open."""
         self.tasks.cancel()
-        self.outcome.set_message(
-            _("Download stopped. Choose “Resume” to download the remaining files."), "warning"
-        )
+        text = _("Download stopped. Choose “Resume” to download the remaining files.")
+        self.outcome.set_message(_("Download stopped.") if self._is_on_paper else text, "warning")
         self._resume_button.show()
         self._finish()
 

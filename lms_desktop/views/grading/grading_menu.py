@@ -38,6 +38,8 @@ class GradingMenu:
                 ("assignment", "assignment", _("&View assignment"), self.view_assignment),
                 ("live", "people", _("&Live class view"), self.open_live_view),
                 ("download", "download", _("&Download all submissions ..."), self.download),
+                ("download_scripts", "download", _("&Download all scripts ..."), self.download),
+                ("scripts", "upload", _("&Scan or sort scripts"), self.open_pile),
                 ("return", "upload", _("&Return annotated files ..."), self.return_files),
                 ("save_csv", "table", _("&Export grades ..."), self.export_csv),
                 ("import_csv", "table", _("&Import grades ..."), self.import_csv),
@@ -62,11 +64,14 @@ class GradingMenu:
     def set_grading_list(self, grading_list: GradingList) -> None:
         """Offer the actions that suit the kind of work."""
         self.grading_list = grading_list
-        is_topic = grading_list.row.content.is_topic
+        is_on_paper = grading_list.row.content.is_on_paper
+        has_files = not (grading_list.row.content.is_topic or is_on_paper)
         applies = {
-            "live": grading_list.row.quiz is None and not is_topic,
-            "download": not is_topic,
-            "return": not is_topic,
+            "live": grading_list.row.quiz is None and has_files,
+            "download": has_files,
+            "download_scripts": is_on_paper,
+            "scripts": is_on_paper,
+            "return": has_files,
         }
         for name, is_visible in applies.items():
             self.button.findChild(QAction, f"grading.more.{name}").setVisible(is_visible)
@@ -77,6 +82,12 @@ class GradingMenu:
             row = self.grading_list.row
             self._page.context.navigate(Route("live", row.assignment, row.content.title))
 
+    def open_pile(self) -> None:
+        """Go to the screen on which scans are imported, sorted and confirmed."""
+        if self.grading_list is not None:
+            row = self.grading_list.row
+            self._page.context.navigate(Route("scripts", row.assignment, row.content.title))
+
     def view_assignment(self) -> None:
         """Show the instructions, attachments and rubric as students see them."""
         if self.grading_list is not None:
@@ -84,7 +95,7 @@ class GradingMenu:
             self._page.context.navigate(Route("assignment_preview", row.assignment, row.content.title))
 
     def download(self) -> None:
-        """Ask for a folder and download all submissions into it."""
+        """Ask for a folder and download all submissions or scripts into it."""
         grading_list = self.grading_list
         if grading_list is not None:
             choose_folder(

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import PurePosixPath
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QTabWidget, QWidget
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
@@ -46,7 +46,8 @@ from lms_desktop.views.grading.resubmission import toggle_resubmission
 from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.grading.student_list import create_student_list
 from lms_desktop.views.grading.student_posts import StudentPostsPane
-from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, SubmissionCache
+from lms_desktop.views.grading.student_script import ScriptNotices, ScriptOpener
+from lms_desktop.views.grading.work_cache import MAX_PREFETCH_BYTES, PREFETCH_COUNT, SubmissionCache
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -60,23 +61,39 @@ from lms_desktop.views.widgets.common import (
     hbox,
     label,
     make_splitter,
+    named,
     shortcut,
     vbox,
     wrap_layout,
 )
-
-PREFETCH_COUNT = 3
 
 
 def _default_version(row: GradingRow) -> SubmissionRow | None:
     return row.counted_version or row.current_version
 
 
+def _summary_template(grading_list: GradingList) -> str:
+    if grading_list.row.content.is_on_paper:
+        return _(
+            "{course_title}  ·  {submitted} of {count} scanned  ·  {waiting} to grade  ·  {drafts} to release"
+        )
+    if not grading_list.row.content.expects_work:
+        return _("{course_title}  ·  {waiting} to grade  ·  {drafts} to release")
+    return _(
+        "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release"
+    )
+
+
 class GradingPage(Page):
     """Lets staff grade one assignment. The route's item, if any, is the student to select first."""
 
     reload_on = (
-        Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.DISCUSSIONS
+        Changes.SUBMISSIONS
+        | Changes.GRADES
+        | Changes.ASSIGNMENTS
+        | Changes.QUIZZES
+        | Changes.DISCUSSIONS
+        | Changes.PAPER
     )
     needs_full_width = True
     shortcut_help = (
@@ -183,23 +200,32 @@ class GradingPage(Page):
         )
         self.quiz: QuizAnswersPane | None = None
         self.posts: StudentPostsPane | None = None
+        self._paper_tabs: QTabWidget | None = None  # A quiz on paper has both answers and a script.
+        self._scripts = ScriptOpener(self, self.annotated)
+        self._script_notices = ScriptNotices(self._keep_grade_for_script, self.menu.open_pile)
         self._files_pane = wrap_layout(
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
         self._held = HeldWorkBanner(self, self._show_version)
         self._duplicates_banner = DuplicateFilesBanner(self.context)
-        self.form.details.body.insertWidget(0, self._duplicates_banner)
-        self.form.details.body.insertWidget(0, self._held)
-        self._duplicates_banner.lower()  # `tab_order` follows the order of children
-        self._held.lower()
+        for notice in (self._duplicates_banner, self._held, self.annotator.strays, self._script_notices):
+            self.form.details.body.insertWidget(0, notice)
+            notice.lower()  # `tab_order` follows the order of children
         self._viewer = vbox(self._files_pane)
         return wrap_layout(vbox(wrap_layout(self._viewer), self.form.details, gap=6, stretch=0))
 
-    def _score_quiz(self) -> None:
+    def _score_quiz(self, *, is_on_paper: bool) -> None:
         if self.quiz is None:
             self.quiz = QuizAnswersPane(self, self._assignment, self._former)
-            self._viewer.addWidget(self.quiz)
-            self._files_pane.hide()
+            if is_on_paper:
+                self._paper_tabs = named(QTabWidget(), "grading.paper_tabs", _("Answers and script"))
+                self._paper_tabs.addTab(self.quiz, _("Answers"))
+                self._paper_tabs.addTab(self._files_pane, _("Script"))
+                self._paper_tabs.currentChanged.connect(self._show_script)
+                self._viewer.addWidget(self._paper_tabs)
+            else:
+                self._viewer.addWidget(self.quiz)
+                self._files_pane.hide()
         self.quiz.scoring.request()
 
     def _show_posts_pane(self) -> None:
@@ -259,7 +285,7 @@ class GradingPage(Page):
         if grading_list.row.content.is_topic:
             self._show_posts_pane()
         if grading_list.row.quiz is not None:
-            self._score_quiz()
+            self._score_quiz(is_on_paper=grading_list.row.content.is_on_paper)
         grading_list = await self._rubric_actions.prepare(grading_list)
         self.show_grading_list(grading_list, is_stale=saves_before != self.autosaver.completed_saves)
         await self._duplicates_banner.load_starter(grading_list.row)
@@ -286,19 +312,13 @@ class GradingPage(Page):
         self._code_actions.set_grading_list(grading_list)
         self.menu.update_student_actions(grading_list)
         self._title.setText(grading_list.row.content.title)
-        submitted = sum(student.current_submission is not None for student in grading_list.rows)
+        submitted = sum(row.current_submission is not None or row.has_script for row in grading_list.rows)
         ungraded = sum(
             needs_grading(student, self.form.rubric.pinned_criterion) for student in grading_list.rows
         )
         drafts = [row for row in grading_list.rows if row.has_unreleased_changes or row.has_autosave]
-        summary = _(
-            "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
-            "to release"
-        )
-        if not grading_list.row.content.expects_work:
-            summary = _("{course_title}  ·  {waiting} to grade  ·  {drafts} to release")
         self._subtitle.setText(
-            summary.format(
+            _summary_template(grading_list).format(
                 course_title=grading_list.course.content.title,
                 submitted=submitted,
                 count=len(grading_list.rows),
@@ -345,13 +365,22 @@ class GradingPage(Page):
             self.form.show_row(current)
             self._check_for_conflict(current)
         self.form.update_row(current)
-        self._held.show_student(current)
+        self._show_notices(current)
         self.annotator.show_student(current)
         version = _default_version(current)
-        if current.submission != shown.submission or current.is_topic:
+        is_new_script = (current.script.version, current.script.error) != (
+            shown.script.version,
+            shown.script.error,
+        )
+        if current.submission != shown.submission or current.is_topic or is_new_script:
             self._show_version(version)
         elif self._failed_version is not None and self._failed_version not in current.versions:
             self._show_version(version)  # Its key has since been rewrapped for this user.
+        self._announce_new_work(shown, current)
+
+    def _announce_new_work(self, shown: GradingRow, current: GradingRow) -> None:
+        if shown.has_script and current.script.digest != shown.script.digest:
+            self.messages.info(_("The pages of {name}'s script have changed").format(name=current.name))
         newest = current.current_version
         is_new = current.current_submission != shown.current_submission
         if is_new and newest is not None and not (newest.is_collected or newest.accepted_at):
@@ -359,6 +388,17 @@ class GradingPage(Page):
             if current.submission == newest.submission:
                 text = _("{name} has resubmitted. Now showing version {number}.")
             self.messages.info(text.format(name=current.name, number=newest.number))
+
+    def _show_notices(self, student: GradingRow) -> None:
+        self._held.show_student(student)
+        hides_names = self._grading_list is not None and bool(self._grading_list.hidden_names)
+        self._script_notices.show_student(student, hides_names=hides_names)
+
+    def _keep_grade_for_script(self) -> None:
+        if self._row is not None:
+            self.form.change_version(self._row)
+            self._save_form()
+            self._focus_score()
 
     def _choose_version(self, submission: int | None) -> None:
         if self._row is not None:
@@ -426,7 +466,7 @@ class GradingPage(Page):
         self.form.show_row(self._row)
         self._update_student_button()
         self._duplicates_banner.show_student(self._row)
-        self._held.show_student(self._row)
+        self._show_notices(self._row)
         self.annotator.show_student(student)
         self._show_version(_default_version(student))
         self._check_for_conflict(student)
@@ -434,13 +474,34 @@ class GradingPage(Page):
     def _show_version(self, version: SubmissionRow | None) -> None:
         self._returner.watch(None)
         self.form.versions.show_open(version)
+        if self._row is not None and self._row.is_on_paper:
+            self._show_script()
+            if self.quiz is None:
+                return
         self.tasks.start(self._open(version), key="open")
+
+    def _show_script(self) -> None:
+        """Show the selected student's script. In a quiz, it is fetched only while its tab is open."""
+        self._open_files = None
+        self.chooser.show_files(())
+        self.tasks.start(self._open_script(), key="open" if self.quiz is None else "script")
+
+    async def _open_script(self) -> None:
+        if self._row is None or (
+            self._paper_tabs is not None and self._paper_tabs.currentWidget() is self.quiz
+        ):
+            self.file.close_file()
+            return
+        rows = self.list.rows.rows
+        index = next((n for n, item in enumerate(rows) if item.student == self._row.student), 0)
+        await self._scripts.show(self._row, (*rows[index + 1 :], *rows[:index]))
 
     async def _open(self, version: SubmissionRow | None) -> None:
         self._failed_version = None
         if self.quiz is not None and self._row is not None:
-            self._show_no_file("")
-            self._files_pane.hide()
+            if self._paper_tabs is None:
+                self._show_no_file("")
+                self._files_pane.hide()
             await self.quiz.show_submission(version, is_current=version == self._row.current_version)
             return
         if self.posts is not None and self._row is not None and self._grading_list is not None:
@@ -606,12 +667,16 @@ class GradingPage(Page):
         self._returner.check_for_edits()
 
     def _show_returned(self) -> None:
-        if self.form.returned is not None:
-            self.tasks.start(self._open_returned(), key="open")
+        if self.form.returned is None:
+            return
+        if self._paper_tabs is None:
+            self._files_pane.show()
+        else:
+            self._paper_tabs.setCurrentWidget(self._files_pane)
+        self.tasks.start(self._open_returned(), key="open" if self._paper_tabs is None else "script")
 
     async def _open_returned(self) -> None:
         if self.form.returned is not None:
-            self._files_pane.show()
             self._open_files = await returned_files.open_returned_files(self.session, self.form.returned)
             self.chooser.show_files(self._open_files.files)
             await self._show_file(default_file(self._open_files.files))
@@ -719,3 +784,4 @@ class GradingPage(Page):
         self._open_files = None
         self.file.close_file()
         self._cache.clear()
+        self._scripts.clear()

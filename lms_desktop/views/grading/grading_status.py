@@ -21,6 +21,8 @@ def grading_badge(student: GradingRow) -> Badge:
 def _waiting_badge(student: GradingRow) -> Badge | None:
     if student.has_regrade_request:
         return _("Regrade request"), "accent"
+    if student.is_script_changed:
+        return _("Script changed"), "warning"
     if student.held is not None:
         return _("Rejected") if student.is_held_rejected else _("After closing"), "warning"
     if student.has_stale_zero:
@@ -53,6 +55,8 @@ def _submission_badge(student: GradingRow) -> Badge:
         return _("Exempt") if student.is_assigned else _("Not assigned"), ""
     if student.is_topic:
         return _post_badge(student)
+    if student.is_on_paper:
+        return _script_badge(student)
     if student.current_version is None and not student.expects_work:
         return _("Not graded"), ""
     if student.current_version is None:
@@ -62,6 +66,14 @@ def _submission_badge(student: GradingRow) -> Badge:
     if student.is_late:
         return _("Late"), "accent"
     return (_("Files missing") if student.missing_files else _("To grade")), "accent"
+
+
+def _script_badge(student: GradingRow) -> Badge:
+    if student.script.unconfirmed_pages:
+        return _("Not confirmed"), "warning"
+    if student.has_script:
+        return _("To grade"), "accent"
+    return _("Absent") if student.script.content.is_absent else _("No script"), ""
 
 
 def _post_badge(student: GradingRow) -> Badge:
@@ -82,7 +94,12 @@ def release_badge(student: GradingRow) -> Badge:
 
 
 def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bool:
-    """Return whether a non-exempt student's work has no score yet, overall or for a criterion."""
+    """Return whether a non-exempt student's work has no score yet, overall or for a criterion.
+
+    A script that has changed needs grading again.
+    """
+    if student.is_script_changed:
+        return not student.exempt
     grade = grade_content(student)
     feedback_suffices = student.released is not None or student.grading is GradingType.UNGRADED
     ungraded = student.is_outdated or (grade.is_blank if feedback_suffices else grade.points is None)
@@ -90,5 +107,11 @@ def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bo
     if criterion is not None and student.latest_grade and student.latest_grade.rubric:
         ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
     is_expected = not (student.exempt or student.is_ungraded_topic)
-    is_on_paper = not student.expects_work and student.grading is not GradingType.UNGRADED
-    return (student.current_submission is not None or is_on_paper) and ungraded and is_expected
+    return _has_work(student) and ungraded and is_expected
+
+
+def _has_work(student: GradingRow) -> bool:
+    if student.is_on_paper:
+        return student.has_script
+    is_done_in_class = not student.expects_work and student.grading is not GradingType.UNGRADED
+    return student.current_submission is not None or is_done_in_class

@@ -17,6 +17,7 @@ from lms_desktop.client.grading.regrade_requests import (
 )
 from lms_desktop.i18n import _
 from lms_desktop.views.grade_changes.preview import ChangesTable
+from lms_desktop.views.grade_changes.release_dialogs import script_update_banner
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.student_links import StudentButton
@@ -89,7 +90,7 @@ class RegradeReplyDialog(Dialog):
         )
         if self._new_grade is not None:
             effects = ChangesTable("regrade_reply.changes")
-            self.add(effects)
+            self.add(script_update_banner(row), effects)
             self.tasks.start(effects.preview_grade(context, row, grade), on_error=self.show_error)
         self.on_submit = self._send
         FormAutosave(self, context, str(thread.request.row.item))

@@ -9,7 +9,7 @@ from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.client.submissions.labels import describe_lateness
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.deadlines import DeadlineSource, format_lateness
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submissions import SubmissionRow
@@ -44,6 +44,8 @@ def describe_work(student: GradingRow, zone: str) -> str:
     """Say which version is graded and when it arrived, or why there is none."""
     if student.is_topic and not student.exempt:
         return _describe_first_post(student, zone)
+    if student.is_on_paper and not student.exempt:
+        return _describe_script(student)
     version = student.counted_version or student.current_version
     is_extended = student.reason is DeadlineSource.EXTENSION
     if student.exempt and version is None:
@@ -56,6 +58,24 @@ def describe_work(student: GradingRow, zone: str) -> str:
         return outcome_message(Outcome.NOTHING_TO_SUBMIT)
     if version is None:
         return _("Not submitted. Extension granted.") if is_extended else _("Not submitted.")
+    return _describe_submitted(student, version, zone)
+
+
+def _describe_script(student: GradingRow) -> str:
+    script = student.script.content
+    if not student.has_script:
+        return _("Marked absent.") if script.is_absent else _("No script yet.")
+    if student.script.error:
+        return ""
+    text = ngettext("{n} scanned page.", "{n} scanned pages.", len(script.pages)).format(n=len(script.pages))
+    missing = ngettext(
+        "Printed page {pages} is missing.", "Printed pages {pages} are missing.", len(script.missing)
+    )
+    return f"{text} {missing.format(pages=', '.join(map(str, script.missing)))}" if script.missing else text
+
+
+def _describe_submitted(student: GradingRow, version: SubmissionRow, zone: str) -> str:
+    is_extended = student.reason is DeadlineSource.EXTENSION
     text = _describe_version(version, zone)
     if student.missing_files and version.is_current:
         missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))

@@ -1,0 +1,234 @@
+"""Releasing scripts and their annotations with grades."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.paper.layout import PageCode
+from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.courses.course import enrol
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.annotation_store import AnnotationStore
+from lms_desktop.client.grading.script_download import download_scripts
+from lms_desktop.client.grading.script_release import ScriptRelease, release_scripts
+from lms_desktop.client.paper import arranging
+from lms_desktop.client.paper.documents import open_script
+from lms_desktop.client.people import people
+from lms_desktop.client.session import Role
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.people.people import list_people
+from tests.documents.test_annotated_export import page_texts
+from tests.e2e.grading.test_staff_laptop import activate, is_ready
+from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.laptop import add_laptop
+from tests.e2e.paper.room import PaperRoom
+from tests.support import script_grading
+from tests.support.async_tests import async_test
+from tests.support.piles import RUN, read_as
+from tests.support.polling import eventually
+from tests.support.scripts import give_script
+
+
+class GradingRoom(PaperRoom):
+    """Its methods act as `teacher`, and concern Mia unless they take a student."""
+
+    async def row(self) -> grades.GradingRow:
+        return await script_grading.grading_row(self.teacher, self.assignment, self.mia)
+
+    async def grade(self, points: int = 1500, student: int = 0) -> None:
+        await script_grading.grade(self.teacher, self.assignment, student or self.mia, points)
+
+    async def annotate(self, page: int, text: str) -> None:
+        await script_grading.annotate(self.teacher, self.assignment, self.mia, page, text)
+
+    async def preview(self) -> grades.ReleasePreview:
+        return await grades.preview_release(self.teacher, assignment=self.assignment)
+
+    async def release(self) -> None:
+        await script_grading.release_all(self.teacher, self.assignment)
+
+    async def visible(self, index: int = 0) -> tuple[list[int] | None, list[str]]:
+        """Return the pages and comments that a student can decrypt."""
+        await settle_outbox(self.teacher)
+        student = self.classroom.students[index]
+        comments = await script_grading.readable_comments(student, self.course, self.assignment)
+        return await self.seen_by(student), comments
+
+
+@pytest.fixture
+def room(classroom: Classroom) -> GradingRoom:
+    asyncio.run(script_grading.put_on_paper(classroom.instructor, classroom.assignment))
+    return GradingRoom(classroom)
+
+
+@async_test
+async def test_a_release_gives_only_the_selected_student_their_current_pages(room: GradingRoom) -> None:
+    pile, (own, misassigned, *others) = await room.scan(None, None, None, None)
+    pile = await arranging.assign_pages(room.teacher, pile, [own, misassigned], room.mia)
+    pile = await arranging.assign_pages(room.teacher, pile, others, room.yusuf)
+    pile = await arranging.confirm_scripts(room.teacher, pile)
+    await room.annotate(own, "Good")
+    await room.annotate(misassigned, "About Yusuf")
+    await room.grade()
+    await room.grade(student=room.yusuf)
+    stale = await room.preview()
+    await arranging.assign_pages(room.teacher, pile, [misassigned], room.yusuf)
+    with pytest.raises(InvalidInputError, match="has just changed"):
+        await grades.release_grades(room.teacher, preview=stale)
+    assert (await room.row()).released is None
+    assert await room.visible() == (None, [])
+
+    preview = await room.preview()
+    assert [(line.needs_check, line.reason) for line in preview.lines] == [
+        (True, "script changed · annotations on removed pages"),
+        (True, "script changed"),
+    ]
+    await grades.release_grades(room.teacher, preview=preview.only_for({room.mia}))
+    await AnnotationStore(room.teacher, room.assignment).load(room.mia)
+    assert await room.visible() == ([own], ["Good"])
+    assert await room.visible(1) == (None, [])
+    await room.annotate(own, "Later")
+    await room.annotate(misassigned, "Still about Yusuf")
+    assert await room.visible() == ([own], ["Good", "Later"])
+
+
+@async_test
+async def test_a_rescan_waits_until_the_same_grade_is_released_again(room: GradingRoom) -> None:
+    _pile, (first, second, *_others) = await room.confirm_both()
+    await room.annotate(second, "Units?")
+    await room.grade()
+    await room.release()
+    assert not (await room.row()).has_unreleased_changes
+
+    pile, (rescan,) = await room.scan(read_as(1, 2), file="again.pdf")
+    assert (await room.row()).script.unconfirmed_pages == 1
+    await arranging.confirm_scripts(room.teacher, pile)
+    await room.annotate(rescan, "Now legible")
+    assert (await room.row()).is_script_changed_since_release
+    assert await room.visible() == ([first, second], ["Units?"])
+
+    preview = await room.preview()
+    assert (preview.lines[0].needs_check, preview.lines[0].reason) == (True, "script changed")
+    await grades.release_grades(room.teacher, preview=preview)
+    assert await room.visible() == ([first, rescan], ["Now legible", "Units?"])
+    details = await load_assignment_details(room.classroom.students[0], assignment=room.assignment)
+    assert details.grade is not None
+    assert details.grade.content.points == 1500
+    assert not (await room.row()).has_unreleased_changes
+
+
+@async_test
+async def test_only_other_pages_question_a_draft(room: GradingRoom) -> None:
+    await room.grade(0)
+    await room.grade(student=room.yusuf)
+    pile, (first, second, *_others) = await room.confirm_both()
+    mia, yusuf = (await room.preview()).lines
+    assert (mia.will_release, mia.reason) == (False, "zero, but work has arrived")
+    assert (yusuf.will_release, yusuf.needs_check) == (True, False)
+
+    await room.grade(0)
+    pile = await arranging.reorder_pages(room.teacher, pile, [second, first])
+    pile = await arranging.rotate_pages(room.teacher, pile, [first], 1)
+    assert not (await room.row()).is_script_changed
+    pile, (extra,) = await room.scan(None, file="extra.pdf")
+    await arranging.attach_extra(room.teacher, pile, [extra], room.mia)
+    assert (await room.row()).is_script_changed_since_grading
+
+
+@async_test
+async def test_the_preview_warns_of_unconfirmed_missing_and_unassigned_pages(room: GradingRoom) -> None:
+    await room.print()
+    pile, _pages = await room.scan(read_as(1, 1), read_as(2, 1), None)
+    pile = await arranging.accept_missing(room.teacher, pile, room.yusuf, PageCode(RUN, 2, 2))
+    await arranging.confirm_scripts(room.teacher, pile)
+    await room.grade()
+    await room.grade(student=room.yusuf)
+    preview = await room.preview()
+    assert [(line.needs_check, line.reason) for line in preview.lines] == [
+        (True, "pages not confirmed"),
+        (False, "pages missing"),
+    ]
+    assert preview.unassigned_pages == 1
+
+
+@async_test
+async def test_nodes_release_no_script_before_its_grade(room: GradingRoom) -> None:
+    await room.confirm_both()
+    await room.grade()
+    grading_list = await grades.load_grading_list(room.teacher, assignment=room.assignment)
+    row = grading_list.rows[0]
+    release = ScriptRelease(row.student, row.name, row.script, row.grade or 0)
+    with pytest.raises(CommandRejectedError) as caught:
+        await release_scripts(room.teacher, grading_list.row, [release])
+    assert caught.value.code == Outcome.RELEASE_OUTDATED
+    assert await room.visible() == (None, [])
+
+
+@async_test
+async def test_a_student_without_keys_gets_their_script_once_they_sign_in(room: GradingRoom) -> None:
+    classroom = room.classroom
+    invitation = await people.add_person(
+        classroom.admin, person=people.NewPerson("ada", "Ada Ito", Role.STUDENT)
+    )
+    ada = next(row.person for row in await classroom.admin.query(list_people) if row.username == "ada")
+    await enrol(room.teacher, course=room.course, students=(ada,))
+    script = await give_script(room.teacher, course=room.course, assignment=room.assignment, student=ada)
+    await script_grading.annotate(room.teacher, room.assignment, ada, script.pages[0].id, "Welcome")
+    await room.grade(student=ada)
+    assert (await room.preview()).release_count == 0
+
+    classroom.students.append(await classroom.school.first_sign_in(classroom.school.nodes[0], invitation))
+    await room.release()
+    assert await room.visible(2) == ([page.id for page in script.pages], ["Welcome"])
+
+
+@async_test
+async def test_download_all_saves_annotated_pdfs_in_a_new_folder(room: GradingRoom, tmp_path: Path) -> None:
+    script = await give_script(room.teacher, course=room.course, assignment=room.assignment, student=room.mia)
+    await room.annotate(script.pages[1].id, "Show your work")
+    result = await download_scripts(room.teacher, assignment=room.assignment, folder=tmp_path)
+    (path,) = result.folder.iterdir()
+    assert (path.name, result.written, result.missing) == ("Larsen, Mia (mia).pdf", 1, 1)
+    assert ["Show your work" in text for text in page_texts(path.read_bytes())] == [False, True]
+
+    path.write_bytes(b"edited")
+    await download_scripts(room.teacher, assignment=room.assignment, folder=tmp_path)
+    assert path.read_bytes() == b"edited"
+
+
+def test_an_offline_grader_leaks_nothing_about_pages_that_a_colleague_moves(room: GradingRoom) -> None:
+    school = room.classroom.school
+
+    async def run() -> None:
+        _pile, (_mia_1, mia_2, _yusuf_1, yusuf_2) = await room.confirm_both()
+        await room.grade(student=room.yusuf)
+        await room.release()
+        await room.annotate(mia_2, "Not Mia's page")
+        await room.grade()
+        await laptop.catch_up()
+        staff = await sign_in(school, "omar", laptop.node)
+        await activate(staff)
+        await eventually(lambda: is_ready(staff))
+
+        room.teacher = await laptop.restart_offline()
+        script = (await room.row()).script.record
+        assert script is not None
+        assert (await open_script(room.teacher, script)).pdf.startswith(b"%PDF")
+        await room.release()
+        await script_grading.annotate(room.teacher, room.assignment, room.yusuf, yusuf_2, "Not Yusuf's page")
+
+        await laptop.leave()
+        room.teacher = await sign_in(school, "omar")
+        await arranging.unassign_pages(room.teacher, await room.pile(), [mia_2, yusuf_2])
+        await laptop.sync()
+        room.teacher = await sign_in(school, "omar")
+        room.classroom.students[:] = [await sign_in(school, name) for name in ("mia", "yusuf")]
+        assert await room.visible(0) == (None, [])
+        assert await room.visible(1) == (None, [])
+        assert (await room.row()).is_script_changed_since_release
+
+    with add_laptop(room.classroom) as laptop:
+        asyncio.run(run())
