@@ -94,6 +94,16 @@ def _list_card(
     return [ListCard(f"dashboard.{name}", heading, items, build_row, count=count)] if items else []
 
 
+def _format_received(item: GradingSummaryRow) -> str:
+    if item.expects_work:
+        text = _("{submitted} of {enrolled} submitted")
+    elif item.is_on_paper and item.submitted:
+        text = _("{submitted} of {enrolled} scanned")
+    else:
+        return format_no_work(is_on_paper=item.is_on_paper)
+    return text.format(submitted=item.submitted, enrolled=item.enrolled)
+
+
 def _subtitle(*parts: str) -> str:
     return "  ·  ".join(filter(None, parts))
 
@@ -270,10 +280,7 @@ class TeachingDashboard(DashboardPage):
         ]
 
     def _build_grading_row(self, item: GradingSummaryRow) -> RowButton:
-        submitted = _("{submitted} of {enrolled} submitted").format(
-            submitted=item.submitted, enrolled=item.enrolled
-        )
-        counts = [submitted if item.expects_work else _("nothing to submit")]
+        counts = [_format_received(item)]
         if item.released:
             counts.append(ngettext("{n} released", "{n} released", item.released).format(n=item.released))
         pills = (

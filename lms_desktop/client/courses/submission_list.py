@@ -18,7 +18,11 @@ from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import list_material_readers
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.submission_status import (
+    ScriptState,
+    SubmissionStatusRow,
+    list_assignment_statuses,
+)
 
 
 class SubmissionState(StrEnum):
@@ -31,6 +35,22 @@ class SubmissionState(StrEnum):
     EXEMPT = "exempt"
     NOT_ASSIGNED = "not_assigned"
     NOTHING_TO_SUBMIT = "nothing_to_submit"
+    NO_SCRIPT = "no_script"
+    ABSENT = "absent"
+    TO_GRADE = "to_grade"
+    DRAFT_GRADE = "draft_grade"
+    GRADED = "graded"
+
+
+def _paper_state(status: SubmissionStatusRow) -> SubmissionState:
+    """Staff may grade work on paper without scanning it."""
+    if status.script_state is ScriptState.ABSENT:
+        return SubmissionState.ABSENT
+    if status.script_state is ScriptState.TO_GRADE:
+        return SubmissionState.TO_GRADE
+    if status.grade is None:
+        return SubmissionState.NO_SCRIPT
+    return SubmissionState.DRAFT_GRADE if status.has_draft_grade else SubmissionState.GRADED
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +75,8 @@ class SubmissionList:
         """Classify a student's submission as of `now_ms`."""
         if status.exempt:
             return SubmissionState.EXEMPT if status.is_assigned else SubmissionState.NOT_ASSIGNED
+        if status.is_on_paper:
+            return _paper_state(status)
         if status.timing is None and not status.expects_work:
             return SubmissionState.NOTHING_TO_SUBMIT
         if status.timing is None:

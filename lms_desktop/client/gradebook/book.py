@@ -17,6 +17,7 @@ from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime
+from lms_desktop.school.submissions.submission_status import ScriptState
 
 MAX_OVERRIDE = 2 * HUNDRED_PERCENT
 
@@ -102,6 +103,7 @@ class GradebookCell(NamedTuple):
         is_held: Work arrived after the closing date or was rejected, and staff have yet to accept it.
         is_held_rejected: That work was rejected.
         released_at: When `released` was released, in Unix ms.
+        script_state: Only for staff, and only for work on paper.
     """
 
     latest: GradeMark = GradeMark()
@@ -120,6 +122,7 @@ class GradebookCell(NamedTuple):
     is_held: bool = False
     is_held_rejected: bool = False
     released_at: int | None = None
+    script_state: ScriptState | None = None
 
 
 class GradebookLine(NamedTuple):

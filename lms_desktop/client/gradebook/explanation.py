@@ -9,6 +9,7 @@ from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, Gradeboo
 from lms_desktop.client.gradebook.terms import describe_period, term_name
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.submissions.submission_status import ScriptState
 
 WEEKDAYS = (
     N_("Monday"),
@@ -110,11 +111,20 @@ def _ratio(earned: int | None, possible: int) -> str:
     return f"{format_points(earned)} / {format_points(possible)}"
 
 
+def format_script_state(state: ScriptState) -> str:
+    """Say what staff have from a student for work on paper, as a phrase in lower case."""
+    if state is ScriptState.NO_SCRIPT:
+        return _("no script")
+    return _("absent") if state is ScriptState.ABSENT else _("scanned")
+
+
 def _note(cell: GradebookCell, part: Contribution) -> str:
     mark = cell.released
     if mark.unreadable:
         return _("Cannot be opened")
     notes = [_("Missing") if cell.missing and mark.points is None else "", _(_TREATMENTS[part.treatment])]
+    if cell.script_state is ScriptState.ABSENT or (cell.script_state is not None and mark.points is None):
+        notes.insert(0, format_script_state(cell.script_state).capitalize())
     if part.penalty:
         text = ngettext(
             "{n} day late: {points} − {penalty}", "{n} days late: {points} − {penalty}", mark.days_late

@@ -299,6 +299,7 @@ class GradebookLoader:
                 is_held=status.held is not None,
                 is_held_rejected=status.is_held_rejected,
                 released_at=status.released_at,
+                script_state=status.script_state,
                 granted=granted_to(status),
                 extended=status.extended,
                 absences=status.absences,

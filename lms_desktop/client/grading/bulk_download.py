@@ -31,6 +31,7 @@ from lms_desktop.client.files.csv_export import (
 )
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
 from lms_desktop.client.files.file_names import fold_name, portable_name
+from lms_desktop.client.grading.grade_csv import describe_unsubmitted
 from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list, open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
@@ -288,8 +289,7 @@ def _index_rows(
         common = (student.username, student.name)
         due = format_iso_time(student.due, zone)
         if job is None or student.student in failed:
-            absent = "missing" if student.expects_work else "nothing to submit"
-            status = absent if student.current_version is None else "failed"
+            status = describe_unsubmitted(student) if student.current_version is None else "failed"
             lines.append((*common, "", status, None, "", due, "", None, "", "", assignment))
             continue
         version = job.submission.version

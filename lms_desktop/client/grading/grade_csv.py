@@ -30,6 +30,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.grading.grades import list_assignment_grades
+from lms_desktop.school.submissions.submission_status import ScriptState
 
 EXEMPT_MARKER = "EX"
 UNREADABLE_MARKER = "UNREADABLE"
@@ -74,11 +75,23 @@ async def export_grades(session: Session, *, assignment: int, path: Path) -> Pat
     )
 
 
+def describe_unsubmitted(student: GradingRow) -> str:
+    """Return the untranslated status, for a CSV file, of a student without a submission."""
+    match student.script_state:
+        case None:
+            return "missing" if student.expects_work else "nothing to submit"
+        case ScriptState.NO_SCRIPT:
+            return "no script"
+        case ScriptState.ABSENT:
+            return "absent"
+    return "scanned"
+
+
 def _export_row(student: GradingRow, grading_list: GradingList, zone: str) -> tuple[Cell, ...]:
     value = student.latest_grade or GradeContent()
     version = student.counted_version
     state = "none" if student.released is None else "released"
-    status = "missing" if student.expects_work else "nothing to submit"
+    status = describe_unsubmitted(student)
     if student.exempt:
         status = "exempt"
     elif version is not None:

@@ -7,6 +7,7 @@ Extensions and exemptions are encrypted, so queries take the `Accommodations` th
 
 import json
 from dataclasses import dataclass
+from enum import IntEnum
 from typing import Annotated, Any
 
 from lms_desktop.assessment.scaling import PointScale
@@ -24,6 +25,7 @@ from lms_desktop.school.courses.overrides import (
     Accommodations,
     encode_accommodations,
 )
+from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.remote import Remote
@@ -77,6 +79,16 @@ def set_current_record(
     )
 
 
+class ScriptState(IntEnum):
+    """What staff have from a student for work on paper."""
+
+    NO_SCRIPT = 0
+    ABSENT = 1
+    TO_GRADE = 2
+    """There is no grade, or the script has changed since the latest one and has not been released."""
+    GRADED = 3
+
+
 class SubmissionStatusRow(Row):
     """One student's status in one assignment.
 
@@ -102,6 +114,7 @@ class SubmissionStatusRow(Row):
         is_held_rejected: It was rejected.
         is_practice: It is a practice quiz, which nobody has to submit.
         submission_type: Always the default until the school has rules version 2.
+        script_state: Only for staff, and only if it `is_on_paper`.
     """
 
     course: int
@@ -139,6 +152,7 @@ class SubmissionStatusRow(Row):
     is_practice: Annotated[bool, Since(2)] = False
     is_held_rejected: Annotated[bool, Since(2)] = False
     submission_type: Annotated[SubmissionType, Since(2)] = SubmissionType.FILES
+    script_state: Annotated[ScriptState | None, Since(2)] = None
 
     @property
     def expects_work(self) -> bool:
@@ -228,7 +242,9 @@ class SubmissionStatusRow(Row):
 
     @property
     def needs_grading(self) -> bool:
-        """Whether the current submission is ungraded and the student is not exempt."""
+        """Whether the current submission or script is ungraded and the student is not exempt."""
+        if self.script_state is ScriptState.TO_GRADE:
+            return not self.exempt
         is_ungraded = self.submission is not None and self.graded_submission != self.submission
         return is_ungraded and not (self.exempt or self.is_ungraded_topic)
 
@@ -366,7 +382,15 @@ ORDER BY {{order}}, {NAME_ORDER_SQL} LIMIT {{limit}}
 """
 _DECLINED = "(SELECT d.submission FROM school_declined_submissions d WHERE d.grade = {grade})"
 _GRADED = f"coalesce({_DECLINED.format(grade='t.grade')}, g.submission)"
-_FOR_STAFF = f"t.grade, {_GRADED}"
+_SCRIPT_STATE = f"""CASE WHEN r.submission_type = {SubmissionType.PAPER:d} THEN coalesce((
+    SELECT CASE WHEN NOT d.linked_bytes THEN {ScriptState.ABSENT:d}
+        WHEN g.grade IS NULL OR (d.position > g.position AND NOT d.is_released) THEN {ScriptState.TO_GRADE:d}
+        ELSE {ScriptState.GRADED:d} END
+    FROM school_records d WHERE d.course = a.course AND d.type = '{Script.TYPE}'
+        AND d.assignment = a.assignment AND d.student = e.student AND d.slot = 0
+    ORDER BY d.position DESC LIMIT 1), {ScriptState.NO_SCRIPT:d}) END"""
+"""The `ScriptState`, given the latest grade ``g``. A script that links no pages records an absence."""
+_FOR_STAFF = f"{_SCRIPT_STATE} AS script_state, t.grade, {_GRADED}"
 _FOR_STUDENTS = f"t.released AS grade, coalesce({_DECLINED.format(grade='t.released')}, h.submission)"
 
 
@@ -570,7 +594,10 @@ class ProgressRow(Row):
 
 
 class GradingSummaryRow(Row):
-    """An assignment's student counts by grading stage. ``to_grade`` omits exemptions and practice."""
+    """An assignment's student counts by grading stage. ``to_grade`` omits exemptions and practice.
+
+    For work on paper, ``submitted`` counts scripts.
+    """
 
     course_title: str
     assignment: int
@@ -584,6 +611,7 @@ class GradingSummaryRow(Row):
     course: Annotated[int, Since(2)] = 0
     is_practice: Annotated[bool, Since(2)] = False
     expects_work: Annotated[bool, Since(2)] = True
+    is_on_paper: Annotated[bool, Since(2)] = False
 
 
 _PROGRESS = f"""{ACCOMMODATIONS_CTE}
@@ -634,11 +662,11 @@ def list_course_progress(
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
 SELECT {_COURSE}, k.title AS course_title, a.assignment, r.title, r.due, {_IS_PRACTICE},
-    {EXPECTS_WORK_SQL} AS expects_work,
+    {EXPECTS_WORK_SQL} AS expects_work, r.submission_type = {SubmissionType.PAPER:d} AS is_on_paper,
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
-    count(t.submission) AS submitted,
-    sum(t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND NOT {EXEMPT_SQL}
-        AND {_AWAITS_GRADES}) AS to_grade,
+    sum(t.submission IS NOT NULL OR coalesce({_SCRIPT_STATE}, 0) >= {ScriptState.TO_GRADE:d}) AS submitted,
+    sum(NOT {EXEMPT_SQL} AND ({_SCRIPT_STATE} IS {ScriptState.TO_GRADE:d}
+        OR t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND {_AWAITS_GRADES})) AS to_grade,
     sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
 FROM school_courses c
 JOIN school_revisions k ON k.revision = c.revision

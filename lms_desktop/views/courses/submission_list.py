@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
+from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
 from lms_desktop.client.students.taught import list_taught_students
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
@@ -26,7 +28,7 @@ from lms_desktop.school.courses.assignments import get_assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions.submission_status import ScriptState, SubmissionStatusRow
 from lms_desktop.views.courses.form_dialog import FormDialog
 from lms_desktop.views.grade_changes.preview import confirm_edits
 from lms_desktop.views.messages.new_message import NewMessageDialog, can_message_students
@@ -326,11 +328,40 @@ STATE_BADGES = {
     submission_list_api.SubmissionState.EXEMPT: (N_("Exempt"), ""),
     submission_list_api.SubmissionState.NOT_ASSIGNED: (N_("Not assigned"), ""),
     submission_list_api.SubmissionState.NOTHING_TO_SUBMIT: (N_("Nothing to submit"), ""),
+    submission_list_api.SubmissionState.NO_SCRIPT: (N_("No script"), ""),
+    submission_list_api.SubmissionState.ABSENT: (N_("Absent"), "warning"),
+    submission_list_api.SubmissionState.TO_GRADE: (N_("To grade"), "accent"),
+    submission_list_api.SubmissionState.DRAFT_GRADE: (N_("Draft grade"), "warning"),
+    submission_list_api.SubmissionState.GRADED: (N_("Graded"), "success"),
 }
 TOPIC_STATE_BADGES = STATE_BADGES | {
     submission_list_api.SubmissionState.NOT_SUBMITTED: (N_("Not posted"), "accent"),
     submission_list_api.SubmissionState.ON_TIME: (N_("Posted"), "success"),
 }
+
+_SUBMISSION_FILTERS: dict[str, Callable[[SubmissionStatusRow], bool]] = {
+    N_("Not submitted"): lambda status: status.is_outstanding,
+    N_("Submitted"): lambda status: status.submission is not None,
+}
+_PAPER_FILTERS: dict[str, Callable[[SubmissionStatusRow], bool]] = {
+    N_("No script"): lambda status: status.script_state is ScriptState.NO_SCRIPT and not status.exempt,
+    N_("Absent"): lambda status: status.script_state is ScriptState.ABSENT,
+    N_("To grade"): lambda status: status.needs_grading,
+}
+
+
+def _is_undecided_absence(status: SubmissionStatusRow) -> bool:
+    is_decided = status.grade is not None or status.exempt or not status.points
+    return status.script_state is ScriptState.ABSENT and not is_decided
+
+
+def _summarise_scripts(statuses: Sequence[SubmissionStatusRow]) -> str:
+    states = Counter(status.script_state for status in statuses if not status.exempt)
+    return _("Scanned: {scanned}. Absent: {absent}. No script: {none}.").format(
+        scanned=states[ScriptState.TO_GRADE] + states[ScriptState.GRADED],
+        absent=states[ScriptState.ABSENT],
+        none=states[ScriptState.NO_SCRIPT],
+    )
 
 
 class StudentListPage(Page, ViewStateMixin):
@@ -421,11 +452,18 @@ class StudentListPage(Page, ViewStateMixin):
 class SubmissionListPage(StudentListPage):
     """The Submissions tab of an assignment or quiz: each student's status, extension and exemption."""
 
-    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.PEOPLE | Changes.COURSES
+    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.GRADES | Changes.PEOPLE | Changes.COURSES
     shortcut_help = ((N_("Enter"), N_("Grade the selected student")),)
 
-    def __init__(self, context: PageContext, route: Route) -> None:
+    def __init__(self, context: PageContext, route: Route, *, is_on_paper: bool = False) -> None:
         zone = context.zone
+        self.is_on_paper = is_on_paper
+        submitted: Column[SubmissionStatusRow] = Column(
+            _("Submitted"),
+            timestamp_formatter("submitted", zone),
+            150,
+            key=lambda status: status.submitted or 0,
+        )
         columns: list[Column[SubmissionStatusRow]] = [
             Column(
                 _("Name"),
@@ -441,12 +479,7 @@ class SubmissionListPage(StudentListPage):
                 130,
                 tone=lambda status: self._get_badge(status)[1],
             ),
-            Column(
-                _("Submitted"),
-                timestamp_formatter("submitted", zone),
-                150,
-                key=lambda status: status.submitted or 0,
-            ),
+            *([] if is_on_paper else [submitted]),
             Column(_("Due date"), timestamp_formatter("due", zone), 150, key=lambda status: status.due),
             Column(_("Details"), self._format_note, muted=True, tip=self._format_note),
         ]
@@ -460,9 +493,14 @@ class SubmissionListPage(StudentListPage):
             tooltip=_("Message students who have not submitted"),
             on_click=self._open_message_dialog,
         )
+        self._zero = button(
+            _("Give &0"),
+            "submission_list.zero",
+            tooltip=_("Save a draft grade of 0 for the selected students who were absent"),
+            on_click=lambda: self.tasks.start(self._give_zero(), busy=self._zero),
+        )
         filters: dict[str, Callable[[SubmissionStatusRow], bool]] = {
-            N_("Not submitted"): lambda status: status.is_outstanding,
-            N_("Submitted"): lambda status: status.submission is not None,
+            **(_PAPER_FILTERS if is_on_paper else _SUBMISSION_FILTERS),
             N_("With an extension"): lambda status: status.extended is not None,
             N_("Exempt"): lambda status: status.exempt,
             N_("Everyone"): lambda status: True,
@@ -475,9 +513,11 @@ class SubmissionListPage(StudentListPage):
             self._remind,
             extend,
             exempt,
+            self._zero,
             identity=lambda status: status.student,
         )
         self.assignment_id = route.key
+        self._zero.hide()
         self.title.hide()
         self.title.parentWidget().layout().setContentsMargins(0, 12, 0, 0)
         self.filter.setCurrentIndex(len(filters) - 1)
@@ -499,7 +539,14 @@ class SubmissionListPage(StudentListPage):
         is_active = not (course.archived or submission_list.row.archived)
         expects_work = submission_list.row.content.expects_work
         self._remind.setVisible(can_message_students(self.session) and is_active and expects_work)
+        has_points = submission_list.row.content.points > 0
+        self._zero.setVisible(self.is_on_paper and is_active and has_points)
         self._show_submission_list(submission_list)
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        """Only the statuses of work on paper depend on grades and scripts."""
+        if relevant := changes if self.is_on_paper else changes.select(~Changes.GRADES):
+            super().on_changes(relevant)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
         """After submissions, reload only their students."""
@@ -521,7 +568,9 @@ class SubmissionListPage(StudentListPage):
             missing=sum(status.is_outstanding for status in statuses),
             students=sum(status.is_assigned for status in statuses),
         )
-        if not content.expects_work:
+        if content.is_on_paper:
+            summary = _summarise_scripts(statuses)
+        elif not content.expects_work:
             summary = _("There is nothing to submit for this assignment.")
         elif statuses and not any(status.is_outstanding for status in statuses):
             summary = _("No submissions are outstanding.")
@@ -545,7 +594,23 @@ class SubmissionListPage(StudentListPage):
         held = _("Work arrived after closing") if status.held else ""
         if status.is_held_rejected:
             held = _("Work was rejected")
-        return "  ·  ".join(filter(None, (held, returned, late, *reasons)))
+        absent = _("No grade: exempt them or give 0") if _is_undecided_absence(status) else ""
+        return "  ·  ".join(filter(None, (absent, held, returned, late, *reasons)))
+
+    async def _give_zero(self) -> None:
+        selected = self._selected_students()
+        grading_list = await load_grading_list(self.session, assignment=self.route.key)
+        rows = [
+            row
+            for row in grading_list.rows
+            if row.student in selected and _is_undecided_absence(row) and not row.has_autosave
+        ]
+        if not rows:
+            raise InvalidInputError(_("Select absent students who have no grade first."))
+        for row in rows:
+            await save_grade_draft(self.session, assignment=row.assignment, row=row, points=0, feedback="")
+        text = ngettext("{n} draft grade saved", "{n} draft grades saved", len(rows))
+        self.messages.success(text.format(n=len(rows)), hint=_("Students see grades when you release them."))
 
     async def write_csv(self, path: Path) -> Path:
         assert self.submission_list is not None

@@ -204,6 +204,13 @@ class CourseworkPage(Page):
             self._needs_new_editor = True
             self._build_result_tabs(work)
             self._build_posts_tab(work)
+        elif (
+            work.row
+            and before
+            and before.row
+            and work.row.content.is_on_paper != before.row.content.is_on_paper
+        ):
+            self._build_result_tabs(work)
         editor = self.editor
         is_idle = editor is None or not (editor.has_changes or QApplication.activeModalWidget())
         if self._needs_new_editor or (is_idle and data != (editor and editor.data)):
@@ -236,11 +243,13 @@ class CourseworkPage(Page):
     def _build_result_tabs(self, work: Coursework) -> None:
         if self.submission_list is not None:
             self.submission_list.close_page()
+        route = Route("submission_list", work.record, work.content.title)
         self.submission_list = (
-            SubmissionListPage(self.context, Route("submission_list", work.record, work.content.title))
+            SubmissionListPage(self.context, route, is_on_paper=work.row.content.is_on_paper)
             if work.row
             else None
         )
+        self.tabs.setTabText(Tab.SUBMISSIONS, _("Students") if work.content.is_on_paper else _("Submissions"))
         self.tabs.fill(Tab.SUBMISSIONS, self.submission_list)
         if self.results is not None:
             self.results.stop()

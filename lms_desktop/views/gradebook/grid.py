@@ -22,13 +22,14 @@ from PySide6.QtWidgets import (
 from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
-from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.gradebook.explanation import format_percent, format_script_state, format_total
 from lms_desktop.client.gradebook.terms import term_columns, term_name
-from lms_desktop.client.grading.grade_csv import UNREADABLE_MARKER
+from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, UNREADABLE_MARKER
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.people.namesakes import distinct_names
 from lms_desktop.i18n import _
 from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.submissions.submission_status import ScriptState
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
@@ -62,8 +63,14 @@ def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | No
         return _points_text(
             item, mark.points, mark.days_late
         ), "danger" if mark.points > item.points else tone
+    return _appearance_without_points(cell, tone)
+
+
+def _appearance_without_points(cell: GradebookCell, tone: str | None) -> tuple[str, str | None]:
     if cell.is_held:
         return _("rejected") if cell.is_held_rejected else _("after closing"), tone
+    if cell.script_state is not None:
+        return format_script_state(cell.script_state), tone
     if cell.submitted:
         return _("files missing") if cell.missing_files else _("submitted"), tone
     return (_("missing"), "danger") if cell.missing else ("–", tone)
@@ -78,7 +85,9 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
     notes = [_("Late.")] if cell.late else []
     if cell.is_draft:
         notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
-    if cell.needs_grading and cell.latest.points is not None:
+    if cell.script_state is not None:
+        notes.append(_script_note(cell))
+    elif cell.needs_grading and cell.latest.points is not None:
         notes.append(_("Work has arrived since this grade. Open it to choose which version counts."))
     if cell.is_held_rejected:
         notes.append(_("Work was rejected. Press Enter to view, accept or dismiss it."))
@@ -90,7 +99,20 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
         notes.append(_("Above the points possible."))
     if cell.missing_files:
         notes.append(_("Missing: {files}.").format(files=format_requirements(cell.missing_files)))
-    return "\n".join(notes)
+    return "\n".join(filter(None, notes))
+
+
+def _script_note(cell: GradebookCell) -> str:
+    has_points = cell.latest.points is not None
+    if cell.needs_grading and has_points:
+        return _("Pages were scanned after this grade. Press Enter to check them.")
+    if cell.script_state is not ScriptState.ABSENT:
+        return ""
+    if has_points or cell.latest.exempt:
+        return _("Absent.")
+    return _(
+        "Absent. It does not count until you enter a grade, such as 0, or {exempt} to exempt them."
+    ).format(exempt=EXEMPT_MARKER)
 
 
 def _sort_key(points: int | None) -> int:
