@@ -7,7 +7,8 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.client.batch import require_committed
 from lms_desktop.client.coursework.coursework import Coursework
-from lms_desktop.client.coursework.unpublishing import require_uncounted, unpublish_quiz
+from lms_desktop.client.coursework.unpublishing import has_started, require_uncounted, unpublish_quiz
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import republish_quiz
 from lms_desktop.client.quizzes.proctoring import withdraw_question
@@ -26,17 +27,27 @@ def format_readable_warning() -> str:
     )
 
 
+async def require_movable(session: Session, quiz: QuizRow) -> None:
+    """Raise `InvalidInputError` if moving a quiz to paper would hide attempts or change totals."""
+    if await has_started(session, quiz):
+        raise InvalidInputError(
+            _("A student has started this quiz on a computer, so it cannot be set on paper."),
+            hint=_("Duplicate it, and choose On paper on the duplicate's Settings tab."),
+        )
+    await require_uncounted(session, quiz.course, quiz.assignment)
+
+
 async def move_to_paper(session: Session, work: Coursework) -> int:
     """Publish a graded quiz again as On paper, and return its new assignment ID.
 
     It keeps its questions, corrections and withdrawals, whatever has changed in the bank. They get a new key.
 
     Raises:
-        ClientError: See `unpublish_quiz`. After a later failure, the quiz is a draft.
+        ClientError: See `require_movable` and `unpublish_quiz`. After a later failure, the quiz is a draft.
     """
     await session.require_supported(SubmissionType.PAPER)
-    await require_uncounted(session, work.course, work.record)
     quiz = await load_quiz(session, work.record)
+    await require_movable(session, quiz)
     key = (await load_staff_questions(session, quiz)).answer_key
     assert key is not None
     # Closing the dialog must not leave it unpublished.

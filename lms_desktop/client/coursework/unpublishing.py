@@ -53,7 +53,7 @@ async def unpublish_quiz(session: Session, work: Coursework) -> QuizDraft:
     await require_quiz_drafts(session)
     await require_online(session)
     quiz = await load_quiz(session, work.record)
-    if await _has_started(session, quiz):
+    if await has_started(session, quiz):
         raise InvalidInputError(
             _("A student has started this quiz, so it cannot be unpublished."),
             hint=_("Correct its key, withdraw a question, or archive it and publish a duplicate."),
@@ -77,8 +77,8 @@ async def unpublish_quiz(session: Session, work: Coursework) -> QuizDraft:
     return draft
 
 
-async def _has_started(session: Session, quiz: QuizRow) -> bool:
-    """The rule decides, but it cannot know of an attempt whose start a disaster recovery lost."""
+async def has_started(session: Session, quiz: QuizRow) -> bool:
+    """Return whether there is an attempt, even one whose start a disaster recovery lost from the log."""
     return bool(await session.query(list_attempts, quiz.assignment) or await read_start_copies(session, quiz))
 
 

@@ -33,6 +33,7 @@ from lms_desktop.views.courses.submission_list import SubmissionListPage
 from lms_desktop.views.coursework.actions import CourseworkActions
 from lms_desktop.views.coursework.assignment_editor import AssignmentEditor
 from lms_desktop.views.coursework.editor import CourseworkEditor, EditorData
+from lms_desktop.views.coursework.printing import can_print, open_print_dialog
 from lms_desktop.views.coursework.quiz_editor import QuizEditor
 from lms_desktop.views.coursework.tabs import EDIT_TABS, CourseworkTabs, Tab
 from lms_desktop.views.discussions.panel import DiscussionTab
@@ -102,7 +103,8 @@ class CourseworkPage(Page):
         self._preview = button(_("View as student"), "coursework.preview", on_click=self._open_preview)
         self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
         self._grade = button(_("&Grade"), "coursework.grade", on_click=partial(self._open, "grading"))
-        self._actions = FlowLayout(self._preview, self._live, self._grade)
+        self._print = button(_("Print ..."), "coursework.print", on_click=self._open_print_dialog)
+        self._actions = FlowLayout(self._preview, self._live, self._print, self._grade)
         self._more = icon_button("more", "coursework.more", _("More actions"))
         attach_lazy_menu(self._more, self._fill_menu)
         self.tabs = CourseworkTabs()
@@ -230,6 +232,7 @@ class CourseworkPage(Page):
         self._state.setText(text)
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
+        self._print.setVisible(can_print(self, work, course))
         has_workspaces = work.kind is ItemKind.ASSIGNMENT
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
         is_ungraded_topic = work.content.is_topic and work.content.grading is GradingType.UNGRADED
@@ -362,6 +365,10 @@ class CourseworkPage(Page):
     def _open(self, screen: str) -> None:
         assert self.work is not None
         self.context.navigate(Route(screen, self.work.record, self.work.content.title))
+
+    def _open_print_dialog(self) -> None:
+        assert self.work is not None
+        self.tasks.start(open_print_dialog(self, self.work), busy=self._print)
 
     def _open_preview(self) -> None:
         if isinstance(editor := self.editor, QuizEditor) and editor.work.row is None:

@@ -19,6 +19,7 @@ from lms_desktop.client.courses.materials import get_section, remove_section
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.courses.plan import Plan, PlanItem, load_plan, load_solved_assignments
 from lms_desktop.client.courses.versions import content_to_edit
+from lms_desktop.client.coursework.printing import has_printed_questions
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import now_ms
@@ -263,19 +264,33 @@ class PlanActions:
         confirm(self._page, "course.release_ask", question, self._page.messages, release)
 
     async def unpublish(self, items: Sequence[PlanItem]) -> None:
-        if len(items) == 1:
+        printed = [item.title for item in items if await self._is_printed(item)]
+        if len(items) == 1 and not printed:
             await bulk.unpublish_item(self._session, self._plan, items[0])
             self._notify(format_unpublished_message(items[0].title))
             return
         title = ngettext("Unpublish {n} item?", "Unpublish {n} items?", len(items))
         note = _("They become unscheduled drafts. Items that students have already used stay published.")
+        if printed:
+            warning = _(
+                "Printed copies of {titles} will never be scored automatically, even if you publish the same "
+                "questions again. If students have written on them, correct the key or withdraw a question "
+                "instead."
+            )
+            note += "\n\n" + warning.format(titles=summarize_names(printed))
         self._confirm(
             items,
             title,
             note,
             _("&Unpublish"),
             partial(bulk.unpublish_items, self._session, self._plan, items),
+            danger=bool(printed),
         )
+
+    async def _is_printed(self, item: PlanItem) -> bool:
+        if not (item.record and item.summary.is_on_paper):
+            return False
+        return await has_printed_questions(self._session, course=self._course, assignment=item.record)
 
     async def archive(self, items: Sequence[PlanItem]) -> None:
         """Archive items, or restore them if they are all archived."""

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections.abc import Callable
+from typing import NamedTuple
 
 from PySide6.QtCore import QRectF, QSizeF, Qt
-from PySide6.QtGui import QImage, QPainter, QTransform
+from PySide6.QtGui import QImage, QPageSize, QPainter, QTransform
 from PySide6.QtPrintSupport import QAbstractPrintDialog, QPrintDialog, QPrinter
 from PySide6.QtWidgets import QDialog, QWidget
 
@@ -24,8 +26,26 @@ DPI = 300  # higher resolutions are slower and look no better
 PRINT_DIALOG_NAME = "print"
 
 
+class ExactPrint(NamedTuple):
+    """How to print a long document that was laid out for one paper size, and has its own margins.
+
+    Attributes:
+        on_progress: Gets the number of printed pages and their total, and (0, 0) when the job is over.
+    """
+
+    page_size: QPageSize
+    duplex: bool
+    on_progress: Callable[[int, int], None]
+
+
 async def print_pdf(
-    parent: QWidget, data: bytes, title: str, *, tasks: TaskScope, messages: Notifier
+    parent: QWidget,
+    data: bytes,
+    title: str,
+    *,
+    tasks: TaskScope,
+    messages: Notifier,
+    exact: ExactPrint | None = None,
 ) -> QPrintDialog:
     """Open the print dialog for a PDF and return it. If it is accepted, print in the background.
 
@@ -39,20 +59,35 @@ async def print_pdf(
     document.close()
     printer = QPrinter(QPrinter.PrinterMode.HighResolution)
     printer.setDocName(title)
+    if exact is not None:
+        printer.setPageSize(exact.page_size)
+        printer.setFullPage(True)
+        printer.setDuplex(
+            QPrinter.DuplexMode.DuplexLongSide if exact.duplex else QPrinter.DuplexMode.DuplexNone
+        )
     dialog = named(QPrintDialog(printer, parent), PRINT_DIALOG_NAME, _("Print"))
     dialog.setWindowTitle(_("Print {title}").format(title=title))
     dialog.setOption(QAbstractPrintDialog.PrintDialogOption.PrintPageRange, True)
     dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
     dialog.setMinMax(1, pages)
     install_session_shortcuts(dialog)
-    dialog.accepted.connect(lambda: tasks.start(_print(printer, data, title, messages)))
+    dialog.accepted.connect(lambda: tasks.start(_print(printer, data, title, messages, exact)))
     QDialog.open(dialog)  # QPrintDialog.open expects the C++ name of a slot
     return dialog
 
 
-async def _print(printer: QPrinter, data: bytes, title: str, messages: Notifier) -> None:
+async def _print(
+    printer: QPrinter, data: bytes, title: str, messages: Notifier, exact: ExactPrint | None
+) -> None:
     stop = threading.Event()
-    job = asyncio.create_task(asyncio.to_thread(print_pages, printer, data, stop))
+    loop = asyncio.get_running_loop()
+
+    def report(done: int, total: int) -> None:
+        if exact is not None:
+            loop.call_soon_threadsafe(exact.on_progress, done, total)
+
+    job = asyncio.create_task(asyncio.to_thread(print_pages, printer, data, stop, report))
+    job.add_done_callback(lambda _job: report(0, 0))
     messages.info(_("Printing “{title}” ...").format(title=title))
     try:
         pages = await asyncio.shield(job)
@@ -67,7 +102,12 @@ async def _print(printer: QPrinter, data: bytes, title: str, messages: Notifier)
     messages.success(text, hint=destination)
 
 
-def print_pages(printer: QPrinter, data: bytes, stop: threading.Event | None = None) -> int:
+def print_pages(
+    printer: QPrinter,
+    data: bytes,
+    stop: threading.Event | None = None,
+    on_progress: Callable[[int, int], None] = lambda done, total: None,
+) -> int:
     """Print the printer's selected page range, scaled and rotated to fit the paper. Blocks.
 
     Returns:
@@ -98,6 +138,7 @@ def print_pages(printer: QPrinter, data: bytes, stop: threading.Event | None = N
                     location=printer.printerName(),
                     hint=_("Check the printer, then print the remaining pages."),
                 )
+            on_progress(number - first, last - first + 1)
             _draw_page(painter, printer, document, number - 1, QSizeF(*sizes[number - 1]))
         return max(last - first + 1, 0)
     finally:

@@ -73,6 +73,24 @@ class Preferences:
         self._store.setValue("notifies", "yes" if value else "no")
 
     @property
+    def page_size(self) -> str:
+        """The name of the paper size on which a test was last printed, or ""."""
+        return str(self._store.value("page_size", ""))
+
+    @page_size.setter
+    def page_size(self, value: str) -> None:
+        self._store.setValue("page_size", value)
+
+    @property
+    def duplex(self) -> bool:
+        """Whether the last test was printed on both sides."""
+        return str(self._store.value("duplex", "no")) == "yes"
+
+    @duplex.setter
+    def duplex(self, value: bool) -> None:
+        self._store.setValue("duplex", "yes" if value else "no")
+
+    @property
     def roster_headings(self) -> dict[str, str]:
         """The roster fields that the user has chosen for column headings, oldest first."""
         try:

@@ -15,7 +15,12 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import AttemptStart, current_quiz_manifests, get_quiz
 from lms_desktop.school.records import RecordSave
-from lms_desktop.school.submissions.submission_status import list_missing_submissions
+from lms_desktop.school.submissions.submission_status import (
+    ScriptState,
+    get_student_status,
+    list_assignment_statuses,
+    list_missing_submissions,
+)
 from lms_desktop.school.submissions.submissions import SubmissionAccept
 from tests.school.submissions.test_availability import DUE, Dated
 from tests.school.world import DAY, START, ZONE, Classroom, fake_encrypted_item, seed
@@ -88,6 +93,16 @@ def test_an_assignment_with_scripts_stays_on_paper(classroom: Classroom) -> None
     item.world.accept(item.instructor, save)
     assert item.world.reject(item.instructor, AssignmentEdit(item.id, item.id, ESSAY)) is Outcome.HAS_SCRIPTS
     item.world.accept(item.instructor, AssignmentEdit(item.id, item.id, replace(PAPER, title="Test 1")))
+
+
+def test_only_staff_learn_that_a_script_exists(classroom: Classroom) -> None:
+    item = Dated(classroom, PAPER)
+    db = item.world.db
+    save = RecordSave(Script.TYPE, classroom.course, item.id, item.ann, 0, None, fake_encrypted_item())
+    item.world.accept(item.instructor, replace(save, linked_blobs=(seed("page"),), linked_bytes=100))
+    (for_staff,) = list_assignment_statuses(db, item.id, item.instructor, (), (item.ann,))
+    assert (for_staff.script_state, for_staff.needs_grading) == (ScriptState.TO_GRADE, True)
+    assert get_student_status(db, item.id, item.ann)[0].script_state is None
 
 
 def test_work_that_waited_offline_is_kept_and_counts_once_the_type_is_changed_back(

@@ -1,22 +1,37 @@
 """Setting work on paper, and what students and staff then see, in real windows."""
 
+from pathlib import Path
+
 from msgspec.structs import replace
 from PySide6.QtWidgets import QAbstractButton
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
+from lms_desktop.client.gradebook.loading import GradebookLoader
+from lms_desktop.client.grading.grade_csv import export_grades
+from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
+from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.tutor.record_answers import answer_from_records
 from lms_desktop.protocol.tutor import RelevanceReason
-from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
+from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType, SubmissionType
 from lms_desktop.school.courses.courses import Course
-from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.deadlines import DAY, MINUTE
+from lms_desktop.school.people.people import Role, list_people
+from lms_desktop.school.submissions.submission_status import list_grading_summaries
 from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.gradebook.grid import cell_appearance
 from lms_desktop.views.screen.page import Route
 from tests.support.paper_quizzes import publish_test
+from tests.support.scripts import give_script
 from tests.views.actor import Actor
 from tests.views.coursework.pages import choose_submission_type, manage, open_coursework, open_new, switch_to
 from tests.views.coursework.test_reading import shown
+
+
+def list_students(teacher: Actor) -> list[int]:
+    people = teacher.run(teacher.window.session.query(list_people))
+    return [row.person for row in people if row.role is Role.STUDENT]
 
 
 def create_class(teacher: Actor, *students: int) -> int:
@@ -63,6 +78,56 @@ def test_an_assignment_on_paper_stays_graded_and_cannot_be_submitted(open_app) -
     row = omar.page.work.row
     assert (row.content.is_on_paper, row.content.grading) == (True, GradingType.POINTS)
     assert_only_on_paper(omar, mia, row)
+
+
+def test_staff_lists_follow_scripts_and_absence_makes_no_grade(open_app, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    scanned, absent, missing = list_students(omar)[:3]
+    home = create_class(omar, scanned, absent, missing)
+    content = Assignment(
+        "Map test", "", None, now_ms() - DAY, "UTC", 1000, submission_type=SubmissionType.PAPER
+    )
+    test = omar.run(course.add_assignment(session, course=home, content=content)).record_id
+    open_coursework(omar, test, Tab.SUBMISSIONS)
+    listing = omar.page.submission_list
+
+    def wait_for_states(*expected: str) -> None:
+        def states() -> dict[int, str]:
+            return {row.student: listing.submission_list.state(row).value for row in listing.statuses}
+
+        omar.wait_until(lambda: states() == dict(zip((scanned, absent, missing), expected, strict=True)))
+
+    wait_for_states("no_script", "no_script", "no_script")
+    omar.run(give_script(session, course=home, assignment=test, student=scanned))
+    omar.run(set_absent(session, course=home, assignment=test, student=absent, is_absent=True))
+    wait_for_states("to_grade", "absent", "no_script")
+    omar.wait_for_text("Scanned: 1. Absent: 1. No script: 1.")
+
+    (summary,) = [
+        row
+        for row in omar.run(session.query(list_grading_summaries, session.person.number, ()))
+        if row.course == home
+    ]
+    assert (summary.submitted, summary.to_grade, summary.drafts) == (1, 1, 0)
+    book = omar.run(omar.run(GradebookLoader.open(session, home)).load_all())
+    cells = {line.student: cell_appearance(book.columns[0], line.cells[0])[0] for line in book.lines}
+    assert cells == {scanned: "scanned", absent: "absent", missing: "no script"}
+    assert {line.percent for line in book.lines} == {None}
+    exported = omar.run(export_grades(session, assignment=test, path=tmp_path / "grades.csv")).read_text()
+    assert all(state in exported for state in ("scanned", "absent", "no script"))
+
+    listing.table.selectAll()
+    omar.press("submission_list.zero")
+    rows = omar.run(load_grading_list(session, assignment=test)).rows
+    assert {row.student: row.saved_grade.points for row in rows if row.saved_grade} == {absent: 0}
+    (row,) = [row for row in rows if row.student == scanned]
+    omar.run(save_grade_draft(session, assignment=test, row=row, points=700, feedback=""))
+    wait_for_states("draft_grade", "absent", "no_script")
+
+    omar.run(give_script(session, course=home, assignment=test, student=absent))  # They sat it later.
+    wait_for_states("draft_grade", "to_grade", "no_script")
+    assert "2 of 3 scanned" in shown(omar, Route("instructor"))
 
 
 def test_a_quiz_that_is_edited_to_be_on_paper_warns_and_cannot_be_started(open_app) -> None:

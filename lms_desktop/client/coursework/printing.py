@@ -1,0 +1,205 @@
+"""Prepares and stores the print runs of a published quiz or assignment on paper."""
+
+from base64 import b32encode
+from collections import Counter
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from hashlib import sha256
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.client.courses.submission_list import load_submission_list
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.paper.print_runs import load_print_runs, save_print_run
+from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_staff_questions
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.documents.paper.printing import (
+    CopyToPrint,
+    PrintedTest,
+    PrintOptions,
+    PrintProgress,
+    print_pdf,
+    print_quiz,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import AssignmentRow
+from lms_desktop.school.paper.print_runs import SPARE, PrintRun
+from lms_desktop.school.people.people import list_people
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
+from lms_desktop.wire import encode
+
+VERSION_LENGTH: Final = 5
+"""Characters of base 32."""
+
+
+@dataclass(frozen=True, slots=True)
+class PrintSource:
+    """What can be printed for one assignment.
+
+    Attributes:
+        students: The active students whom the user teaches, by name, including exempt ones.
+        runs: Earlier print runs.
+        questions: None unless it is a quiz.
+        withdrawn: The indexes of withdrawn questions.
+    """
+
+    row: AssignmentRow
+    students: tuple[SubmissionStatusRow, ...]
+    runs: tuple[PrintRun, ...]
+    questions: QuestionSet | None = None
+    withdrawn: tuple[int, ...] = ()
+
+    @property
+    def fingerprint(self) -> bytes:
+        """See `PrintRun.questions`."""
+        return b"" if self.questions is None else self.questions.fingerprint
+
+    @property
+    def expected(self) -> tuple[int, ...]:
+        """The students who are not exempt."""
+        return tuple(status.student for status in self.students if not status.exempt)
+
+    @property
+    def printed_for(self) -> frozenset[int]:
+        """The students who have a named copy of the current questions."""
+        current = (run for run in self.runs if run.questions == self.fingerprint)
+        return frozenset(student for run in current for student in run.students)
+
+    @property
+    def has_outdated_runs(self) -> bool:
+        """Whether the quiz has been published again since some copies were printed."""
+        return any(run.questions != self.fingerprint for run in self.runs)
+
+
+@dataclass(frozen=True, slots=True)
+class PrintChoices:
+    """What the teacher asked for. `pdf` is their own test, for an assignment."""
+
+    students: Collection[int]
+    spares: int
+    options: PrintOptions
+    pdf: bytes = b""
+
+
+@dataclass(frozen=True, slots=True)
+class PreparedRun:
+    """A print run that may be previewed. Call `store_run` before any of it is printed or saved.
+
+    Attributes:
+        students: See `PrintRun`.
+    """
+
+    source: PrintSource
+    students: tuple[int, ...]
+    options: PrintOptions
+    printed: PrintedTest
+
+
+async def load_print_source(session: Session, assignment: int) -> PrintSource:
+    """Load an assignment or quiz for printing.
+
+    Raises:
+        InvalidInputError: It is not published, or not on paper.
+        CannotDecryptError, NodeRequestError: The questions are not available.
+    """
+    submission_list = await load_submission_list(session, assignment=assignment)
+    row = submission_list.row
+    if not row.content.is_on_paper:
+        raise InvalidInputError(_("This is not on paper."), hint=_("Change that on the Settings tab first."))
+    active = {person.person for person in await session.query(list_people) if person.active}
+    students = tuple(status for status in submission_list.statuses if status.student in active)
+    runs = tuple(
+        run.content for run in await load_print_runs(session, course=row.course, assignment=assignment)
+    )
+    if row.quiz is None:
+        return PrintSource(row, students, runs)
+    quiz = await load_quiz(session, assignment)
+    return PrintSource(row, students, runs, await load_staff_questions(session, quiz), quiz.withdrawn)
+
+
+async def prepare_run(
+    source: PrintSource, choices: PrintChoices, progress: PrintProgress | None = None
+) -> PreparedRun:
+    """Make the documents of a new print run. It writes nothing.
+
+    Raises:
+        PrintError: See `print_quiz` and `print_pdf`.
+    """
+    named = [status for status in source.students if status.student in choices.students]
+    students = (*(status.student for status in named), *[SPARE] * choices.spares)
+    names = [*_distinct_names(named, source.students), *[""] * choices.spares]
+    title = source.row.content.title
+    options = choices.options
+    questions = source.questions
+    if questions is None:
+        printed = await print_pdf(
+            title, options, [CopyToPrint(name) for name in names], choices.pdf, progress
+        )
+        return PreparedRun(source, students, options, printed)
+
+    key = questions.answer_key
+    assert key is not None
+    if options.answer_sheet:
+        # Every run must fit the question papers of the earlier ones, and staff can switch shuffling.
+        key = replace(key, settings=replace(key.settings, shuffle_questions=False))
+        seeds = [questions.seed(SPARE, 0)] * len(students)
+        title = _("Version {version} · {title}").format(version=_version(key, seeds[0]), title=title)
+    else:
+        seeds = [questions.seed(status.student, 1) for status in named]
+        seeds += [questions.seed(SPARE, number) for number in range(1, choices.spares + 1)]
+    copies = [CopyToPrint(name, seed) for name, seed in zip(names, seeds, strict=True)]
+    printed = await print_quiz(title, options, copies, _mark_withdrawn(key, source.withdrawn), progress)
+    return PreparedRun(source, students, options, printed)
+
+
+async def store_run(session: Session, run: PreparedRun) -> WriteResult:
+    """Store where everything is printed. Without a quorum, that waits on disk in the outbox.
+
+    Raises:
+        ClientError: See `save_print_run`.
+    """
+    return await save_print_run(
+        session,
+        run.printed.layout,
+        course=run.source.row.course,
+        assignment=run.source.row.assignment,
+        students=run.students,
+        options=msgspec.msgpack.encode(run.options),
+        questions=run.source.fingerprint,
+    )
+
+
+async def has_printed_questions(session: Session, *, course: int, assignment: int) -> bool:
+    """Return whether a quiz has been printed, so that unpublishing it makes copies unscorable."""
+    runs = await load_print_runs(session, course=course, assignment=assignment)
+    return any(run.content.questions for run in runs)
+
+
+def _distinct_names(
+    named: Sequence[SubmissionStatusRow], everyone: Sequence[SubmissionStatusRow]
+) -> list[str]:
+    """Add the username to a name that two students have, so that neither writes on the other's copy."""
+    counts = Counter(status.name.casefold() for status in everyone)
+    return [
+        status.name if counts[status.name.casefold()] == 1 else f"{status.name} ({status.username})"
+        for status in named
+    ]
+
+
+def _version(key: QuizKey, seed: bytes) -> str:
+    """Return a code that two draws share only if they show the same questions and options in one order."""
+    prompts = [replace(prompt.as_asked(), item=0) for prompt in key.content().draw(seed)]
+    return b32encode(sha256(encode(prompts)).digest()).decode()[:VERSION_LENGTH]
+
+
+def _mark_withdrawn(key: QuizKey, withdrawn: Collection[int]) -> QuizKey:
+    """As on a computer, a withdrawn question keeps its number, so earlier question papers still fit."""
+    notice = _("Your instructor withdrew this question. You can skip it.")
+    items = (
+        replace(item, text=f"**{notice}**\n\n{item.text}") if index in withdrawn else item
+        for index, item in enumerate(key.items)
+    )
+    return replace(key, items=tuple(items))

@@ -1,0 +1,1 @@
+"""Tests on paper: printing, and importing and sorting scans."""

@@ -1,0 +1,332 @@
+"""Prints a quiz, or the teacher's own PDF, with each student's name and the corner codes."""
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final, NamedTuple, cast, get_args
+
+from PySide6.QtCore import QLocale
+from PySide6.QtGui import QPageSize
+from PySide6.QtWidgets import QProgressBar, QSpinBox, QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.coursework.printing import (
+    PreparedRun,
+    PrintChoices,
+    PrintSource,
+    prepare_run,
+    store_run,
+)
+from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.files.printouts import safe_file_name, write_file
+from lms_desktop.documents.paper.printing import MAX_PDF_BYTES, PageSize, PrintOptions
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.viewer.pdf_viewer import PdfViewer
+from lms_desktop.views.viewer.printing import ExactPrint, print_pdf
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import (
+    Dialog,
+    check_box,
+    choose_file,
+    choose_save_path,
+    form_field,
+)
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+
+DEFAULT_SPARES: Final = 2
+MAX_SPARES: Final = 200
+SETTLE_S: Final = 0.4
+"""How long the choices must stay unchanged before the documents are made again."""
+PREVIEW_HEIGHT: Final = 480
+CHROME_HEIGHT: Final = 270  # pixels of the window that the preview cannot use
+_LETTER_TERRITORIES: Final = frozenset(
+    ["BZ", "CA", "CL", "CO", "CR", "GT", "MX", "NI", "PA", "PH", "PR", "SV", "US", "VE"]
+)
+"""From the `paperSize` data of the Unicode CLDR, which Qt does not expose."""
+
+
+def default_page_size(locale: QLocale) -> PageSize:
+    """Return the size of paper that is usual in a locale's country."""
+    return "Letter" if QLocale.territoryToCode(locale.territory()) in _LETTER_TERRITORIES else "A4"
+
+
+class _PrintDocument(NamedTuple):
+    """One PDF of a run. `copies` is 0 unless students write on it."""
+
+    name: str
+    pdf: bytes
+    copies: int = 0
+
+
+class _PrintForm(QWidget):
+    """The teacher's choices. It calls `on_change` after each edit."""
+
+    def __init__(self, context: PageContext, source: PrintSource, on_change: Callable[[], None]) -> None:
+        super().__init__()
+        self._source = source
+        self.choose_pdf = button(_("C&hoose a PDF ..."), "print_test.choose", icon_name="file")
+        self.pdf_name = label(_("It is not published, and stays on this computer."), "small", wrap=True)
+        own_test = wrap_layout(vbox(hbox(self.choose_pdf, None), self.pdf_name, gap=4))
+
+        count = len(source.expected)
+        self._audience = DropDown("print_test.audience", _("Named copies"))
+        self._audience.addItem(ngettext("All ({n} student)", "All ({n} students)", count).format(n=count))
+        self._audience.addItem(_("Selected students"))
+        self._students = PeoplePicker("print_test.students", _("Students"), _("No students to select."))
+        self._students.set_choices(_list_choices(source))
+        self._spares = named(QSpinBox(maximum=MAX_SPARES), "print_test.spares", _("Spare copies"))
+        self._spares.setValue(DEFAULT_SPARES)
+        self._spares.setToolTip(_("They have a line for a name. After scanning, you say whose they are."))
+
+        self._page_size = DropDown("print_test.page_size", _("Paper size"))
+        self._page_size.addItems(get_args(PageSize))
+        self._page_size.setCurrentText(default_page_size(QLocale.system()))
+        self._page_size.setCurrentText(context.preferences.page_size)  # if one has been chosen
+        self._duplex = check_box("print_test.duplex", _("&Double-sided"), checked=context.preferences.duplex)
+        self._answer_sheet = check_box("print_test.answer_sheet", _("Separate ans&wer sheet"))
+        note = _(
+            "Everyone gets the same questions, on a question paper that you can reuse with any answer sheet "
+            "that shows the same version. Another class's copy of this quiz has the same version only "
+            "without Shuffle options and random questions."
+        )
+        self._sheet_note = label(note, "small", wrap=True)
+
+        sizes = form_field(_("Spare copies"), self._spares), form_field(_("Paper size"), self._page_size)
+        self.setLayout(
+            vbox(
+                own_test,
+                form_field(_("Named copies"), self._audience),
+                self._students,
+                hbox(*sizes, None, gap=12),
+                vbox(self._duplex, self._answer_sheet, self._sheet_note, gap=2),
+                gap=12,
+            )
+        )
+        own_test.setVisible(source.questions is None)
+        self._answer_sheet.setVisible(source.questions is not None)
+        self._students.hide()
+        self._sheet_note.hide()
+        self._audience.currentIndexChanged.connect(lambda index: self._students.setVisible(index > 0))
+        self._answer_sheet.toggled.connect(self._sheet_note.setVisible)
+        for signal in (
+            self._audience.currentIndexChanged,
+            self._students.changed,
+            self._spares.valueChanged,
+            self._page_size.currentIndexChanged,
+            self._duplex.toggled,
+            self._answer_sheet.toggled,
+        ):
+            signal.connect(lambda *_arguments: on_change())
+
+    def value(self, pdf: bytes) -> PrintChoices:
+        students = (
+            self._students.selected_people() if self._audience.currentIndex() else self._source.expected
+        )
+        options = PrintOptions(
+            page_size=cast(PageSize, self._page_size.currentText()),
+            duplex=self._duplex.isChecked(),
+            answer_sheet=self._answer_sheet.isChecked(),
+        )
+        return PrintChoices(students, self._spares.value(), options, pdf)
+
+
+class PrintTestDialog(Dialog):
+    """Previews a print run, and prints or saves its documents one by one. Each change makes a new run."""
+
+    def __init__(self, parent: QWidget, context: PageContext, source: PrintSource) -> None:
+        title = _("Print “{title}”").format(title=source.row.content.title)
+        super().__init__(parent, "print_test", title, _("&Print ..."), context.messages, width=1040)
+        self._context = context
+        self._source = source
+        self._pdf = b""
+        self.run: PreparedRun | None = None
+        self._stored: PreparedRun | None = None
+        self._form_fields = _PrintForm(context, source, self._prepare_again)
+        self._form_fields.choose_pdf.clicked.connect(self._choose_pdf)
+        self._warnings = Banner()
+        self._documents = DropDown("print_test.document", _("Document"))
+        self._documents.currentIndexChanged.connect(self._on_document_chosen)
+        self._sheets = label("", "strong")
+        self.viewer = PdfViewer("print_test.preview")
+        self.viewer.setMinimumHeight(min(PREVIEW_HEIGHT, parent.window().height() - CHROME_HEIGHT))
+        self._save = button(_("&Save as PDF ..."), "print_test.save", on_click=self._choose_destination)
+        self.footer.insertWidget(self.footer.indexOf(self.submit_button), self._save)
+        self._save.stackUnder(self.submit_button)  # `tab_order` follows the order of children
+        self._progress = named(QProgressBar(textVisible=False), "print_test.progress", _("Progress"))
+        self._status = label("", "muted", wrap=True)
+        self.footer.insertWidget(0, wrap_layout(hbox(self._progress, self._status)), 3)
+
+        preview = vbox(hbox(self._documents, self._sheets, None, gap=12), self.viewer, stretch=1)
+        columns = hbox(vbox(self._form_fields, self._warnings, None, gap=12), preview, gap=24)
+        columns.setStretch(0, 1)
+        columns.setStretch(1, 2)
+        self.add(columns)
+        self.finished.connect(lambda _result: self.viewer.close_document())
+        self._prepare_again()
+
+    # Preparing
+
+    def _choose_pdf(self) -> None:
+        def load(path: Path) -> None:
+            self.tasks.start(self._load_pdf(path), key="load", on_error=self.show_error)
+
+        choose_file(self, _("Choose the test"), "PDF (*.pdf)", load)
+
+    async def _load_pdf(self, path: Path) -> None:
+        self._pdf = await asyncio.to_thread(read_limited, path, MAX_PDF_BYTES)
+        self._form_fields.pdf_name.setText(path.name)
+        self._prepare_again()
+
+    def _prepare_again(self) -> None:
+        self.run = None
+        self._set_ready(False)
+        self._documents.clear()
+        self._sheets.clear()
+        self._status.clear()
+        self.error_banner.set_message("")
+        self._warnings.set_message(_find_warning(self._source), "warning")
+        self.viewer.close_document()
+        self.tasks.start(self._prepare(), key="preview", on_error=self._on_failed)
+
+    async def _prepare(self) -> None:
+        choices = self._form_fields.value(self._pdf)
+        self._show_progress(0, 0)
+        if self._source.questions is None and not choices.pdf:
+            self.viewer.show_placeholder(_("Choose the test"), _("Each copy gets a name and corner codes."))
+            return
+        if not (choices.students or choices.spares):
+            self.viewer.show_placeholder(_("Nothing to print"), _("Select students, or add spare copies."))
+            return
+        self.viewer.show_placeholder(_("Preparing the copies ..."))
+        self._show_progress(0, 1)
+        await asyncio.sleep(SETTLE_S)
+        self.run = await prepare_run(self._source, choices, self._show_progress)
+        self._show_progress(0, 0)
+        warnings = (_find_warning(self._source), *self.run.printed.warnings)
+        self._warnings.set_message("\n".join(filter(None, warnings)), "warning")
+        for document in _list_documents(self.run):
+            self._documents.addItem(document.name)
+
+    def _on_failed(self, error: Exception) -> bool:
+        self._show_progress(0, 0)
+        self.viewer.show_placeholder(_("Nothing to print"))
+        return self.show_error(error)
+
+    def _show_progress(self, done: int, total: int) -> None:
+        """Show a step of preparing or printing, which closing the dialog cancels. A `total` of 0 ends it."""
+        self._progress.setRange(0, max(total, 1))
+        self._progress.setValue(done)
+        self._progress.setVisible(total > 0)
+        self._status.setVisible(total == 0)
+        relabel(self.cancel_button, _("Cancel") if total else _("Close"))
+
+    def _set_ready(self, is_ready: bool) -> None:
+        self.submit_button.setEnabled(is_ready)
+        self._save.setEnabled(is_ready)
+        self._documents.setEnabled(self.run is not None)
+
+    @property
+    def _document(self) -> _PrintDocument:
+        assert self.run is not None
+        return _list_documents(self.run)[self._documents.currentIndex()]
+
+    def _on_document_chosen(self) -> None:
+        if self.run is not None:
+            self.tasks.start(self._preview(self.run, self._document), key="preview", on_error=self.show_error)
+
+    async def _preview(self, run: PreparedRun, document: _PrintDocument) -> None:
+        self._set_ready(False)
+        await self.viewer.open_bytes(document.pdf)
+        pages = self.viewer.pages
+        sheets = -(-pages // 2) if run.options.duplex else pages
+        parts = [ngettext("{n} sheet", "{n} sheets", sheets).format(n=sheets)]
+        if document.copies:
+            parts.insert(0, ngettext("{n} copy", "{n} copies", document.copies).format(n=document.copies))
+        self._sheets.setText("  ·  ".join(parts))
+        self._set_ready(True)
+
+    # Printing and saving
+
+    async def _store(self, run: PreparedRun) -> None:
+        """Scans of a run that is not stored cannot be sorted, so no page leaves the app before this."""
+        if self._stored is run:
+            return
+        sent = await store_run(self._context.session, run)
+        self._stored = run
+        self._context.preferences.page_size = run.options.page_size
+        self._context.preferences.duplex = run.options.duplex
+        if sent.is_pending:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available."),
+                hint=_("These copies can be sorted after that."),
+            )
+
+    def _title_of(self, document: _PrintDocument) -> str:
+        return f"{self._source.row.content.title} - {document.name}"
+
+    def submit(self) -> None:
+        """Print the document that is shown. The dialog stays open for the others."""
+        if self.run is not None:
+            self.tasks.start(self._print(self.run, self._document), key="output", on_error=self.show_error)
+
+    async def _print(self, run: PreparedRun, document: _PrintDocument) -> None:
+        await self._store(run)
+        size = QPageSize(QPageSize.PageSizeId[run.options.page_size])
+        exact = ExactPrint(size, run.options.duplex, self._show_printing)
+        title = self._title_of(document)
+        await print_pdf(self, document.pdf, title, tasks=self.tasks, messages=self.messages, exact=exact)
+
+    def _show_printing(self, done: int, total: int) -> None:
+        if isValid(self):  # A cancelled job reports its end after the dialog has closed.
+            self._show_progress(done, total)
+            self._form_fields.setEnabled(total == 0)
+            self._set_ready(total == 0)
+            self._documents.setEnabled(total == 0)
+
+    def _choose_destination(self) -> None:
+        run = self.run
+        assert run is not None
+        document = self._document
+
+        def save(path: Path) -> None:
+            self.tasks.start(self._save_to(path, run, document), key="output", on_error=self.show_error)
+
+        name = safe_file_name(self._title_of(document), fallback="test")
+        choose_save_path(self, _("Save as PDF"), f"{name}.pdf", save)
+
+    async def _save_to(self, path: Path, run: PreparedRun, document: _PrintDocument) -> None:
+        await self._store(run)
+        await asyncio.to_thread(write_file, path, document.pdf)
+        self._status.setText(_("Saved: {name}").format(name=path.name))
+
+
+def _list_choices(source: PrintSource) -> list[PersonChoice]:
+    printed_for = source.printed_for
+    choices = []
+    for status in source.students:
+        notes = (_("exempt") if status.exempt else "", _("printed") if status.student in printed_for else "")
+        choices.append(
+            PersonChoice(status.student, status.name, status.username, ", ".join(filter(None, notes)))
+        )
+    return choices
+
+
+def _list_documents(run: PreparedRun) -> list[_PrintDocument]:
+    printed = run.printed
+    copies = _("Answer sheets") if printed.questions else _("Students' copies")
+    documents = (
+        _PrintDocument(copies, printed.copies, len(run.students)),
+        _PrintDocument(_("Question paper"), printed.questions),
+        _PrintDocument(_("Answer key"), printed.answer_key),
+    )
+    return [document for document in documents if document.pdf]
+
+
+def _find_warning(source: PrintSource) -> str:
+    if not source.has_outdated_runs:
+        return ""
+    return _(
+        "Do not hand out copies that were printed before this quiz was unpublished. They cannot be scored."
+    )

@@ -1,0 +1,100 @@
+"""Preparing and storing the print runs of a quiz."""
+
+import re
+
+import pypdfium2
+from msgspec.structs import replace
+
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.courses.extensions import set_exemption
+from lms_desktop.client.coursework.posting import PostTarget, post_to_course
+from lms_desktop.client.coursework.printing import (
+    PreparedRun,
+    PrintChoices,
+    load_print_source,
+    prepare_run,
+    store_run,
+)
+from lms_desktop.client.coursework.unpublishing import unpublish_quiz
+from lms_desktop.client.paper.print_runs import load_layout
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.proctoring import withdraw_question
+from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
+from lms_desktop.client.session import Session
+from lms_desktop.documents.paper.printing import PrintOptions
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.paper.print_runs import SPARE
+from tests.e2e.lab import Classroom
+from tests.support.async_tests import async_test
+from tests.support.paper_quizzes import KINDS, PLAN_ID, find_test, publish_test
+
+
+def text_of(pdf: bytes) -> str:
+    return " ".join(page.get_textpage().get_text_range() for page in pypdfium2.PdfDocument(pdf))
+
+
+async def prepare_sheets(teacher: Session, assignment: int, spares: int = 1) -> PreparedRun:
+    source = await load_print_source(teacher, assignment)
+    return await prepare_run(source, PrintChoices((), spares, PrintOptions(answer_sheet=True)))
+
+
+def version_of(pdf: bytes) -> str:
+    (version,) = set(re.findall(r"Version\s(\w{5})", text_of(pdf)))
+    return str(version)
+
+
+@async_test
+async def test_a_run_has_each_students_own_draw_and_never_fits_republished_questions(
+    classroom: Classroom,
+) -> None:
+    teacher = classroom.instructor
+    writer, exempt = (student.person for student in classroom.students)
+    work = await publish_test(teacher, classroom.course)
+    await set_exemption(teacher, assignment=work.record, students=[exempt.number], exempt=True, reason="")
+    await withdraw_question(teacher, await load_quiz(teacher, work.record), 0)
+    source = await load_print_source(teacher, work.record)
+    run = await prepare_run(source, PrintChoices(source.expected, 2, PrintOptions()))
+    await store_run(teacher, run)
+
+    (stored,) = (await load_print_source(teacher, work.record)).runs
+    assert stored.students == (writer.number, SPARE, SPARE)
+    seeds = [copy.seed for copy in (await load_layout(teacher, stored)).copies]
+    assert source.questions is not None
+    assert source.questions.content.draw(seeds[0]) == source.questions.draw(writer.number, 1)
+    assert len(set(seeds)) == 3
+    text = text_of(run.printed.copies)
+    assert (writer.name in text, exempt.name in text, text.count("withdrew")) == (True, False, 3)
+
+    draft = await unpublish_quiz(teacher, work)
+    again = await load_print_source(
+        teacher, await publish_quiz_draft(ItemBank(teacher, work.course), PLAN_ID, draft)
+    )
+    assert again.has_outdated_runs
+    assert not again.printed_for
+
+
+@async_test
+async def test_answer_sheets_of_one_version_fit_one_question_paper(classroom: Classroom) -> None:
+    teacher = classroom.instructor
+    work = await publish_test(teacher, classroom.course, settings=QuizSettings(shuffle_options=False))
+    first = (await prepare_sheets(teacher, work.record)).printed
+    assert version_of(first.copies) == version_of(first.questions)
+
+    quiz = await load_quiz(teacher, work.record)
+    await edit_quiz_settings(teacher, quiz, replace(quiz.settings, shuffle_questions=True))
+    later = (await prepare_sheets(teacher, work.record, spares=2)).printed
+    assert text_of(later.questions) == text_of(first.questions)
+    assert later.layout.copies[1] == first.layout.copies[0]
+
+    other = (await create_course(teacher, Course("8B", "8B", ""))).record_id
+    await post_to_course(teacher, course=work.course, item=PLAN_ID, target=PostTarget(other))
+    copied = (await prepare_sheets(teacher, (await find_test(teacher, other)).record)).printed
+    assert text_of(copied.questions) == text_of(first.questions)
+
+    third = (await create_course(teacher, Course("8C", "8C", ""))).record_id
+    shorter = await publish_test(teacher, third, settings=quiz.settings, kinds=KINDS[:2])
+    assert version_of((await prepare_sheets(teacher, shorter.record)).printed.copies) != version_of(
+        first.copies
+    )
