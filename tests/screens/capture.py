@@ -12,6 +12,7 @@ import os
 import tempfile
 from pathlib import Path
 
+from tests.screens.paper_printing import paper_printing_screens
 from tests.screens.plan import plan_screens
 from tests.screens.rubrics import rubric_screens
 from tests.screens.workspace import workspace_screens
@@ -538,6 +539,7 @@ async def capture_all(
                 await discussion_screens(camera, school)
                 await script_grading_screens(camera, school)
                 await report_card_screens(camera, school)
+                await paper_printing_screens(camera, school)
                 paths += camera.taken
         finally:
             await asyncio.to_thread(school.close)

@@ -391,7 +391,8 @@ _SCRIPT_STATE = f"""CASE WHEN r.submission_type = {SubmissionType.PAPER:d} THEN 
     ORDER BY d.position DESC LIMIT 1), {ScriptState.NO_SCRIPT:d}) END"""
 """The `ScriptState`, given the latest grade ``g``. A script that links no pages records an absence."""
 _FOR_STAFF = f"{_SCRIPT_STATE} AS script_state, t.grade, {_GRADED}"
-_FOR_STUDENTS = f"t.released AS grade, coalesce({_DECLINED.format(grade='t.released')}, h.submission)"
+_FOR_STUDENTS = f"""NULL AS script_state, t.released AS grade,
+    coalesce({_DECLINED.format(grade="t.released")}, h.submission)"""
 
 
 def _select_statuses(
