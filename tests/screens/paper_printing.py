@@ -23,7 +23,9 @@ from tests.views.school import current_page, open_session, open_window, sign_in
 async def paper_printing_screens(camera: Camera, school: DemoSchool) -> None:
     """Capture them in a course of their own."""
     omar = await open_session(school, "omar")
-    students = [row.person for row in await omar.query(list_people) if row.role is Role.STUDENT and row.active]
+    students = [
+        row.person for row in await omar.query(list_people) if row.role is Role.STUDENT and row.active
+    ]
     course = (await create_course(omar, Course("General science", "SCI", ""))).record_id
     await enrol(omar, course=course, students=tuple(students))
     quiz = (await publish_test(omar, course, kinds=tuple(ITEMS)[:8])).record

@@ -46,7 +46,7 @@ class QuizEditor(CourseworkEditor):
         self.settings.medium_changed.connect(
             lambda: self.details.set_expects_work(not self.settings.is_on_paper)
         )
-        self.add_settings(_("Attempts"), self.settings)
+        self.add_settings(_("How it is taken"), self.settings)
         if row is None:
             self.questions = QuizEntriesField(self.context, bank, self._original.plan.entries)
             tabs.fill(Tab.QUESTIONS, self.questions)

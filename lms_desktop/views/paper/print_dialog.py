@@ -1,13 +1,13 @@
 """Prints a quiz, or the teacher's own PDF, with each student's name and the corner codes."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple, cast, get_args
 
-from PySide6.QtCore import QLocale
+from PySide6.QtCore import QLocale, QTimeZone
 from PySide6.QtGui import QPageSize
-from PySide6.QtWidgets import QProgressBar, QSpinBox, QWidget
+from PySide6.QtWidgets import QProgressBar, QSpinBox, QTabBar, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.coursework.printing import (
@@ -47,9 +47,15 @@ _LETTER_TERRITORIES: Final = frozenset(
 """From the `paperSize` data of the Unicode CLDR, which Qt does not expose."""
 
 
-def default_page_size(locale: QLocale) -> PageSize:
-    """Return the size of paper that is usual in a locale's country."""
-    return "Letter" if QLocale.territoryToCode(locale.territory()) in _LETTER_TERRITORIES else "A4"
+def default_page_size(zone: str, locale: QLocale) -> PageSize:
+    """Return the size of paper that is usual in the country of an IANA time zone, or else of a locale.
+
+    The zone comes first, because computers everywhere are left set to US English.
+    """
+    territory = QTimeZone(zone.encode()).territory()
+    if territory == QLocale.Country.AnyCountry:
+        territory = locale.territory()
+    return "Letter" if QLocale.territoryToCode(territory) in _LETTER_TERRITORIES else "A4"
 
 
 class _PrintDocument(NamedTuple):
@@ -82,7 +88,7 @@ class _PrintForm(QWidget):
 
         self._page_size = DropDown("print_test.page_size", _("Paper size"))
         self._page_size.addItems(get_args(PageSize))
-        self._page_size.setCurrentText(default_page_size(QLocale.system()))
+        self._page_size.setCurrentText(default_page_size(context.zone, QLocale.system()))
         self._page_size.setCurrentText(context.preferences.page_size)  # if one has been chosen
         self._duplex = check_box("print_test.duplex", _("&Double-sided"), checked=context.preferences.duplex)
         self._answer_sheet = check_box("print_test.answer_sheet", _("Separate ans&wer sheet"))
@@ -97,19 +103,18 @@ class _PrintForm(QWidget):
         self.setLayout(
             vbox(
                 own_test,
-                form_field(_("Named copies"), self._audience),
-                self._students,
                 hbox(*sizes, None, gap=12),
                 vbox(self._duplex, self._answer_sheet, self._sheet_note, gap=2),
+                form_field(_("Named copies"), self._audience),
+                self._students,
                 gap=12,
             )
         )
         own_test.setVisible(source.questions is None)
         self._answer_sheet.setVisible(source.questions is not None)
         self._students.hide()
-        self._sheet_note.hide()
+        self._sheet_note.setVisible(source.questions is not None)
         self._audience.currentIndexChanged.connect(lambda index: self._students.setVisible(index > 0))
-        self._answer_sheet.toggled.connect(self._sheet_note.setVisible)
         for signal in (
             self._audience.currentIndexChanged,
             self._students.changed,
@@ -146,8 +151,8 @@ class PrintTestDialog(Dialog):
         self._form_fields = _PrintForm(context, source, self._prepare_again)
         self._form_fields.choose_pdf.clicked.connect(self._choose_pdf)
         self._warnings = Banner()
-        self._documents = DropDown("print_test.document", _("Document"))
-        self._documents.currentIndexChanged.connect(self._on_document_chosen)
+        self._documents = named(QTabBar(drawBase=False), "print_test.document", _("Document"))
+        self._documents.currentChanged.connect(self._on_document_chosen)
         self._sheets = label("", "strong")
         self.viewer = PdfViewer("print_test.preview")
         self.viewer.setMinimumHeight(min(PREVIEW_HEIGHT, parent.window().height() - CHROME_HEIGHT))
@@ -158,7 +163,7 @@ class PrintTestDialog(Dialog):
         self._status = label("", "muted", wrap=True)
         self.footer.insertWidget(0, wrap_layout(hbox(self._progress, self._status)), 3)
 
-        preview = vbox(hbox(self._documents, self._sheets, None, gap=12), self.viewer, stretch=1)
+        preview = vbox(hbox(self._documents, None, self._sheets, gap=12), self.viewer, stretch=1)
         columns = hbox(vbox(self._form_fields, self._warnings, None, gap=12), preview, gap=24)
         columns.setStretch(0, 1)
         columns.setStretch(1, 2)
@@ -182,7 +187,7 @@ class PrintTestDialog(Dialog):
     def _prepare_again(self) -> None:
         self.run = None
         self._set_ready(False)
-        self._documents.clear()
+        self._show_tabs(_name_documents(self._form_fields.value(self._pdf).options, self._source))
         self._sheets.clear()
         self._status.clear()
         self.error_banner.set_message("")
@@ -206,8 +211,13 @@ class PrintTestDialog(Dialog):
         self._show_progress(0, 0)
         warnings = (_find_warning(self._source), *self.run.printed.warnings)
         self._warnings.set_message("\n".join(filter(None, warnings)), "warning")
-        for document in _list_documents(self.run):
-            self._documents.addItem(document.name)
+        await self._preview(self.run, self._document)
+
+    def _show_tabs(self, names: Sequence[str]) -> None:
+        while self._documents.count():
+            self._documents.removeTab(0)
+        for name in names:
+            self._documents.addTab(name)
 
     def _on_failed(self, error: Exception) -> bool:
         self._show_progress(0, 0)
@@ -313,15 +323,22 @@ def _list_choices(source: PrintSource) -> list[PersonChoice]:
     return choices
 
 
+def _name_documents(options: PrintOptions, source: PrintSource) -> list[str]:
+    if source.questions is None:
+        return [_("Students' copies")]
+    if options.answer_sheet:
+        return [_("Answer sheets"), _("Question paper"), _("Answer key")]
+    return [_("Students' copies"), _("Answer key")]
+
+
 def _list_documents(run: PreparedRun) -> list[_PrintDocument]:
     printed = run.printed
-    copies = _("Answer sheets") if printed.questions else _("Students' copies")
-    documents = (
-        _PrintDocument(copies, printed.copies, len(run.students)),
-        _PrintDocument(_("Question paper"), printed.questions),
-        _PrintDocument(_("Answer key"), printed.answer_key),
-    )
-    return [document for document in documents if document.pdf]
+    first, *others = _name_documents(run.options, run.source)
+    pdfs = filter(None, (printed.questions, printed.answer_key))
+    return [
+        _PrintDocument(first, printed.copies, len(run.students)),
+        *(_PrintDocument(name, pdf) for name, pdf in zip(others, pdfs, strict=True)),
+    ]
 
 
 def _find_warning(source: PrintSource) -> str:

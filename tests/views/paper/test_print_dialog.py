@@ -38,10 +38,16 @@ def save(teacher: Actor, path: Path) -> bytes:
 
 
 @pytest.mark.parametrize(
-    ("locale", "size"), [("en_US", "Letter"), ("fr_CA", "Letter"), ("en_KE", "A4"), ("C", "A4")]
+    ("zone", "locale", "size"),
+    [
+        ("America/Toronto", "fr_FR", "Letter"),
+        ("Africa/Nairobi", "en_US", "A4"),
+        ("UTC", "en_US", "Letter"),
+        ("UTC", "C", "A4"),
+    ],
 )
-def test_the_paper_size_follows_the_country(locale: str, size: str) -> None:
-    assert print_dialog.default_page_size(QLocale(locale)) == size
+def test_the_paper_size_follows_the_country(zone: str, locale: str, size: str) -> None:
+    assert print_dialog.default_page_size(zone, QLocale(locale)) == size
 
 
 def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
@@ -65,7 +71,7 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
     assert not (tmp_path / "copies.pdf").exists()
 
     assert "Answer key" not in text_of(save(omar, tmp_path / "copies.pdf"))
-    omar.find("print_test.document").setCurrentText("Answer key")
+    omar.find("print_test.document").setCurrentIndex(1)
     omar.settle()
     assert "Answer key" in text_of(save(omar, tmp_path / "key.pdf"))
     (run,) = stored_runs(omar)
@@ -86,7 +92,7 @@ def test_an_own_pdf_is_printed_for_one_student_after_its_run_is_stored(open_app,
     open_coursework(omar, test.record_id, Tab.SUBMISSIONS)
     omar.press("coursework.print")
     omar.find("print_test.audience").setCurrentText("Selected students")
-    omar.find("print_test.choices").select_people(students[1:])
+    omar.find("print_test.students.choices").select_people(students[1:])
     omar.find("print_test.spares").setValue(0)
     omar.find("print_test.page_size").setCurrentText("Letter")
     omar.find("print_test.duplex").setChecked(True)
