@@ -16,6 +16,7 @@ from lms_desktop.client.calendar import CalendarEntry, load_calendar, to_icalend
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.i18n import N_, _, format_long_date
+from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import has_passed, to_local
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -68,7 +69,7 @@ class CalendarButton(RowButton):
             gap=0,
             margins=(9, 3, 3, 3),
         )
-        kind = _("Discussion") if entry.row.content.is_topic else ""
+        kind = _describe_kind(entry.row.content)
         for text, text_tone in ((kind, ""), (entry.note, "accent"), (status, tone)):
             if text:
                 content.addWidget(label(text, "small", tone=text_tone, wrap=True))
@@ -231,3 +232,9 @@ class CalendarPage(Page):
             _("Saved a copy: {name}").format(name=written.name),
             hint=_("Import it into your calendar app. Export again when dates change."),
         )
+
+
+def _describe_kind(content: Assignment) -> str:
+    if content.is_on_paper:
+        return _("On paper")
+    return _("Discussion") if content.is_topic else ""

@@ -31,6 +31,7 @@ from lms_desktop.web.uploads import ChosenFile
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
+from tests.support.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
 from tests.web.test_app import ESSAY, Phone, failure, with_phone
@@ -94,6 +95,20 @@ async def go_offline(phone: Phone, app: App) -> None:
     phone.is_online = False
     app.wake()
     await eventually(lambda: app.status.state == "offline")
+
+
+def test_a_quiz_on_paper_says_so_and_does_not_send_students_to_a_computer(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        quiz = await publish_test(classroom.instructor, classroom.course)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            for route in ("", "grades", f"course/{classroom.course}", f"assignment/{quiz.record}"):
+                text = (await tab.open(route)).casefold()
+                assert "on paper" in text
+                assert "at school" not in text
+            assert "school computer" not in text
+
+    with_phone(classroom, scenario)
 
 
 def test_reading_is_listed_until_its_date_and_has_no_form(classroom: Classroom) -> None:

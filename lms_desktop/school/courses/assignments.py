@@ -373,7 +373,10 @@ def _require_type_can_change(db: Database, assignment: AssignmentInfo) -> None:
     sql = "SELECT 1 FROM school_assignments WHERE assignment = :id AND quiz IS NOT NULL"
     require_no_row(db, Outcome.INVALID, sql, params)
     if assignment.is_on_paper:
-        sql = "SELECT 1 FROM school_records WHERE course = :course AND type = 'script' AND assignment = :id"
+        sql = """
+            SELECT 1 FROM school_records WHERE course = :course AND type = 'script' AND assignment = :id
+            UNION ALL SELECT 1 FROM school_page_placements WHERE assignment = :id AND state <> 2 -- discarded
+            """
         require_no_row(db, Outcome.HAS_SCRIPTS, sql, params)
     else:
         sql = "SELECT 1 FROM school_submissions WHERE assignment = :id AND (NOT rejection OR accepted_at)"

@@ -151,7 +151,7 @@ class PrintTestDialog(Dialog):
         self._form_fields = _PrintForm(context, source, self._prepare_again)
         self._form_fields.choose_pdf.clicked.connect(self._choose_pdf)
         self._warnings = Banner()
-        self._documents = named(QTabBar(drawBase=False), "print_test.document", _("Document"))
+        self._documents = named(QTabBar(), "print_test.document", _("Document"))
         self._documents.currentChanged.connect(self._on_document_chosen)
         self._sheets = label("", "strong")
         self.viewer = PdfViewer("print_test.preview")
