@@ -42,7 +42,6 @@ WITHOUT_AUTOSAVE = {
     "_CohortListDialog": "a search box",
     "GenerateQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
-    "PrintTestDialog": "chooses what to print, and remembers the paper",
     "CheckCardDialog": "a search box",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
