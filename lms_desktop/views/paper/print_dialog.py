@@ -268,7 +268,7 @@ class PrintTestDialog(Dialog):
         self._context.preferences.page_size = run.options.page_size
         self._context.preferences.duplex = run.options.duplex
         if sent.is_pending:
-            self.messages.info(
+            self.messages.warning(
                 _("Saved on this computer. It will sync when the school network is available."),
                 hint=_("These copies can be sorted after that."),
             )
