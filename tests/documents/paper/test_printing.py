@@ -274,6 +274,9 @@ def test_awkward_questions_keep_their_rings_clear_and_their_text_on_the_page(ans
     ]
     text = " ".join(page_texts(test.questions or test.copies))
     assert "Question 5 (continued)" in text
+    assert ("For question 1, mark all" if answer_sheet else "Mark all that apply") in page_texts(test.copies)[
+        0
+    ]
     assert set(re.findall(r"word(\d+)", text)) >= set(map(str, range(1_500)))
 
 

@@ -87,7 +87,7 @@ class OwnPdf:
         rendered = handler.handle(RenderRequest(number, *shown))
         image = Image.frombytes("RGB", shown, rendered.pixels, "raw", "BGRX")
         # The viewer lists the text of sticky notes in an added margin. They are not meant for students.
-        image = image.crop((0, 0, max(round(width * scale), 1), shown[1]))
+        image = image.crop((0, 0, max(int(width * scale) - 1, 1), shown[1]))
         pdf = io.BytesIO()
         image.save(pdf, "PDF", resolution=72 * scale, quality=92)
         return pypdfium2.PdfDocument(pdf.getvalue())

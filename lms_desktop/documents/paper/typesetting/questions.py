@@ -250,8 +250,8 @@ class QuestionPieces:
     def _bubble_cell(self, index: int, width: float) -> Piece:
         cell = overlay(self._label(index), self._bubble_row(index, width - LABEL_WIDTH).moved(LABEL_WIDTH))
         if self.prompt.kind == MultipleChoice.kind():
-            note = self._note(_("Mark all that apply."), width - LABEL_WIDTH)
-            cell = stack((note.moved(LABEL_WIDTH), cell))
+            note = _("For question {number}, mark all that apply.").format(number=self._number)
+            cell = stack((self._note(note, width).moved(down=SPACE), cell))
         return cell.cropped(width, self._bubble_crop(index))
 
     def _written_cell(self, index: int, width: float) -> Piece:
