@@ -7,7 +7,15 @@ from typing import Final
 import msgspec
 from PySide6.QtCore import QBuffer, QEventLoop, QIODevice, QSize, Qt, QTimer
 from PySide6.QtGui import QGuiApplication, QImage
-from PySide6.QtMultimedia import QAudioOutput, QMediaDevices, QMediaMetaData, QMediaPlayer, QVideoSink
+from PySide6.QtMultimedia import (
+    QAudioOutput,
+    QMediaDevices,
+    QMediaMetaData,
+    QMediaPlayer,
+    QVideoFrame,
+    QVideoFrameFormat,
+    QVideoSink,
+)
 
 from lms_desktop.documents.media.messages import (
     MAX_FRAME_SIDE,
@@ -133,7 +141,7 @@ class MediaDecoder:
 
     def _next_frame(self) -> VideoFrame | None:
         frame = self._sink.videoFrame()
-        if (frame.startTime(), self._size) == self._sent or (image := frame.toImage()).isNull():
+        if (frame.startTime(), self._size) == self._sent or (image := _to_image(frame)).isNull():
             return None
         self._sent = frame.startTime(), self._size
         if image.size().boundedTo(self._size) != image.size():
@@ -154,6 +162,37 @@ class MediaDecoder:
         if self._cues == []:
             return "subtitles"
         return "no_sound_device" if player.hasAudio() and not QMediaDevices.audioOutputs() else ""
+
+
+def _to_image(frame: QVideoFrame) -> QImage:
+    """Without a GPU, Qt cannot convert the 10-bit frames that phones record. HDR is not tone mapped."""
+    if frame.pixelFormat() == QVideoFrameFormat.PixelFormat.Format_YUV420P10:
+        frame = _reduce_to_8_bits(frame)
+    return frame.toImage()
+
+
+def _reduce_to_8_bits(frame: QVideoFrame) -> QVideoFrame:
+    reduced_format = QVideoFrameFormat(frame.size(), QVideoFrameFormat.PixelFormat.Format_YUV420P)
+    reduced_format.setRotation(frame.surfaceFormat().rotation())
+    reduced_format.setMirrored(frame.surfaceFormat().isMirrored())
+    reduced = QVideoFrame(reduced_format)
+    if not (frame.map(QVideoFrame.MapMode.ReadOnly) and reduced.map(QVideoFrame.MapMode.WriteOnly)):
+        return frame
+    for plane in range(frame.planeCount()):
+        # Shifting the plane as one number moves each 16-bit sample's 8 highest bits into its first byte.
+        words = bytes(frame.bits(plane))
+        samples = (int.from_bytes(words, "little") >> 2).to_bytes(len(words), "little")[::2]
+        target = memoryview(reduced.bits(plane))
+        source_stride = frame.bytesPerLine(plane) // 2
+        target_stride = reduced.bytesPerLine(plane)
+        width = min(source_stride, target_stride)
+        for row in range(min(len(samples) // source_stride, len(target) // target_stride)):
+            source = row * source_stride
+            start = row * target_stride
+            target[start : start + width] = samples[source : source + width]
+    frame.unmap()
+    reduced.unmap()
+    return reduced
 
 
 def main() -> int:

@@ -107,6 +107,15 @@ def test_audio_without_a_sound_device_says_so_and_ends(open_player: OpenPlayer, 
     run.until(lambda: find(view, "file.play").accessibleName() == "Play")
 
 
+def test_ten_bit_video_shows_its_picture(open_player: OpenPlayer, run: Runner) -> None:
+    view = open_player((RECORDINGS / "ten-bit-red.mov").read_bytes())
+    run.until(lambda: not view.surface.image.isNull())
+    image = view.surface.image
+    for point in (image.rect().topLeft(), image.rect().bottomRight()):
+        colour = image.pixelColor(point)
+        assert colour.red() > 200 > 50 > max(colour.green(), colour.blue())
+
+
 def test_unsupported_codec_is_explained(open_player: OpenPlayer, run: Runner) -> None:
     view = open_player((RECORDINGS / "av1.mp4").read_bytes())
     view.toggle_playing()
