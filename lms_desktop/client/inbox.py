@@ -25,9 +25,11 @@ from lms_desktop.client.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.discussions.topics import describe_replies, group_replies
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.grading.grade_revisions import load_grade_conflicts
+from lms_desktop.client.grading.regrade_requests import list_recent_replies
 from lms_desktop.client.machines import backup as backup_api
 from lms_desktop.client.machines.machines import DAY_MS, load_overview
 from lms_desktop.client.messages.threads import list_unanswered_threads
+from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.quizzes.autosaves import AttemptAnswers
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Role, Session
@@ -46,8 +48,9 @@ from lms_desktop.school.discussions.listing import (
 from lms_desktop.school.discussions.posts import TopicPost
 from lms_desktop.school.gradebook.grade_transfers import list_open_offers
 from lms_desktop.school.gradebook.gradebook import list_manual_conflicts
-from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests, list_regrade_replies
+from lms_desktop.school.grading.regrade_requests import list_open_regrade_requests
 from lms_desktop.school.outcomes import Changes, outcome_message
+from lms_desktop.school.paper.returned import UnreadScriptRow
 from lms_desktop.school.revisions import list_edit_conflicts
 from lms_desktop.school.submissions.receipt_verification import list_pending_claims
 from lms_desktop.school.submissions.submission_status import (
@@ -81,7 +84,6 @@ MAX_UNGROUPED = 5  # More new materials or assignments in one course become a si
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
 OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
 COPY_NOTICE_TTL_MS = 120 * DAY_MS  # Outlasts the summer holidays.
-REPLY_NOTICE_TTL_MS = 7 * DAY_MS
 CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
 
 
@@ -150,6 +152,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
     if role == Role.STUDENT:
         overview = await load_student_overview(session)
         items = [
+            *_grade_items(overview, await list_new_scripts(session)),
             *_student_items(overview),
             *await _assignment_items(session, [*overview.due, *overview.practice, *overview.topics]),
             *await _topic_reply_items(session),
@@ -224,8 +227,21 @@ def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) ->
     return [item for group in courses.values() for item in group]
 
 
-def _student_items(overview: StudentOverview) -> list[InboxItem]:
-    items = [
+def _grade_items(overview: StudentOverview, scripts: Sequence[UnreadScriptRow]) -> list[InboxItem]:
+    """Return an item per assignment with a new script or, failing that, a new grade."""
+    returned = {
+        row.assignment: InboxItem(
+            InboxKind.FEEDBACK,
+            (InboxKind.FEEDBACK, row.item),
+            describe_return(row),
+            row.course_title,
+            row.released_at,
+            row.assignment,
+            row.course,
+        )
+        for row in scripts
+    }
+    graded = [
         InboxItem(
             InboxKind.FEEDBACK,
             (InboxKind.FEEDBACK, row.assignment, row.released_at),
@@ -236,8 +252,13 @@ def _student_items(overview: StudentOverview) -> list[InboxItem]:
             row.course,
         )
         for row in overview.feedback
-        if row.has_unread_grade
+        if row.has_unread_grade and row.assignment not in returned
     ]
+    return [*returned.values(), *graded]
+
+
+def _student_items(overview: StudentOverview) -> list[InboxItem]:
+    items = []
     for reply in overview.replies:
         subtitle = reply.assignment_title or reply.course_title
         if reply.to_class or reply.question is None:
@@ -377,7 +398,7 @@ async def _regrade_items(session: Session) -> list[InboxItem]:
     """Return a grader's unanswered regrade requests, or a student's recent replies."""
     person = session.person.number
     if session.person.role is Role.STUDENT:
-        rows = await session.query(list_regrade_replies, person, await session.now_ms() - REPLY_NOTICE_TTL_MS)
+        rows = await list_recent_replies(session)
         kind = InboxKind.FEEDBACK
         title = _("Your regrade request was answered: “{title}”")
     else:

@@ -74,6 +74,7 @@ async def save_record(  # noqa: PLR0913
     linked_blobs: Mapping[bytes, int] | None = None,
     parts: tuple[int, ...] = (),
     wait_s: float | None = None,
+    command_id: CommandRef | None = None,
 ) -> WriteResult:
     """Save a new version of a record.
 
@@ -85,6 +86,7 @@ async def save_record(  # noqa: PLR0913
         release: Let `student` read it at once.
         linked_blobs: Sizes in bytes by manifest. See `RecordSave`, as for `parts`.
         wait_s: See `Session.send`.
+        command_id: See `Session.send`.
 
     Raises:
         InvalidInputError: The content is too large.
@@ -117,9 +119,9 @@ async def save_record(  # noqa: PLR0913
 
     blob = _attached_blob(content)
     if blob is None:
-        return await session.send(build, label=label, wait_s=wait_s)
+        return await session.send(build, label=label, wait_s=wait_s, command_id=command_id)
     await fetch_blob(session.link, blob.manifest)
-    command_id = session.new_command_id()
+    command_id = command_id or session.new_command_id()
     envelope = session.sign(session.keys, command_id, build(command_id))
     item = await session.enqueue(envelope, blob.manifest, label)
     return WriteResult(await session.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)

@@ -36,6 +36,7 @@ from lms_desktop.school.courses.materials import MaterialRead
 from lms_desktop.school.discussions.moderation import TopicPostReport
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit, TopicRepliesSeen
 from lms_desktop.school.grading.grades import GradeSeen
+from lms_desktop.school.grading.regrade_requests import RegradeRequest
 from lms_desktop.school.home_access.devices import DeviceRevoke
 from lms_desktop.school.home_access.gateway import (
     BlobUseRow,
@@ -47,7 +48,7 @@ from lms_desktop.school.home_access.gateway import (
 )
 from lms_desktop.school.messages.threads import ReplySeen, ThreadCreate, ThreadPost
 from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
-from lms_desktop.school.records import RecordSeen
+from lms_desktop.school.records import OwnRecordSave, RecordSeen
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import Submission, SubmissionWithdraw
@@ -79,6 +80,7 @@ COMMANDS: Final = frozenset(
         TopicPostReport,
         TopicRepliesSeen,
         RecordSeen,
+        OwnRecordSave,
     )
 )
 _READABLE_KINDS: Final = frozenset(
@@ -117,6 +119,14 @@ class Upstream:
 def redact_status(status: local.NodeStatus) -> local.NodeStatus:
     """Return a status without the fields that name computers or describe their faults."""
     return replace(status, alarms=(), unsynced=0, quorum_shortfall=None, majority_rollback=None)
+
+
+def _is_remote_command(envelope: Envelope) -> bool:
+    """Of their own records, students write only regrade requests at home. Those have no files."""
+    if envelope.kind != OwnRecordSave.KIND:
+        return envelope.kind in COMMANDS
+    save = decode(OwnRecordSave, envelope.body)
+    return save.type == RegradeRequest.TYPE and save.blob is None and not save.linked_blobs
 
 
 @contextlib.contextmanager
@@ -263,7 +273,7 @@ class StudentRequests:
     async def _submit(self, request: local.Submit) -> local.OutboxItem:
         """The node verifies the signature. It answers a retry with the item that it already has."""
         envelope = Envelope.parse(request.envelope)
-        require(envelope.author == self.student and envelope.kind in COMMANDS)
+        require(envelope.author == self.student and _is_remote_command(envelope))
         key = envelope.author, envelope.client_session, envelope.seq
         queued = await self._call(local.GetEnvelope(*key))
         result = await self._call(local.GetCommandResult(*key))
@@ -299,7 +309,7 @@ class StudentRequests:
 
     async def _get_envelope(self, request: local.GetEnvelope) -> bytes | None:
         raw = await self._call_as_author(request)
-        return raw if raw and Envelope.parse(raw).kind in COMMANDS else None
+        return raw if raw and _is_remote_command(Envelope.parse(raw)) else None
 
     async def _get_receipt(self, request: local.GetReceipt) -> local.SignedReceipt | None:
         if request.author != self.student:

@@ -44,7 +44,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Viewer
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -149,6 +149,8 @@ class RecordContent(ItemPlaintext):
     POLICY: ClassVar[RecordPolicy]
     REMOTE: ClassVar[bool] = False
     """Students who may read it may also do so through the gateway."""
+    REMOTE_HISTORY: ClassVar[bool] = False
+    """They may also list its earlier versions there."""
     STUDENT_RESTORABLE: ClassVar[bool] = False
     """Its student may restore it after a disaster recovery although it is not audited."""
     MERGED: ClassVar[bool] = False
@@ -165,6 +167,11 @@ class RecordContent(ItemPlaintext):
     @classmethod
     def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
         """Apply further rules to a save, raising `RuleViolationError` to reject it. It must not write."""
+
+    @classmethod
+    def is_remote_for(cls, db: Database, assignment: int) -> bool:
+        """Return whether `REMOTE` applies to the records of an assignment."""
+        return True
 
     def reading_course(self, slot: int) -> int:
         """Return the course that a `Readers.OTHER_COURSE` record is for. By default, its ID is the slot."""
@@ -720,10 +727,14 @@ LEFT JOIN school_item_recipients g ON g.item = d.item AND g.recipient = nullif(:
 
 def _is_remote_type(arguments: Mapping[str, Any]) -> bool:
     kind = RECORD_TYPES.get(arguments["record_type"])
-    return kind is not None and kind.REMOTE and not arguments["history"]
+    return kind is not None and kind.REMOTE and (kind.REMOTE_HISTORY or not arguments["history"])
 
 
-@query(remote=Remote("reader", allows=_is_remote_type))
+def _is_remote_row(viewer: Viewer, row: RecordRow) -> bool:
+    return RECORD_TYPES[row.type].is_remote_for(viewer.db, row.assignment)
+
+
+@query(remote=Remote("reader", allows=_is_remote_type, where=_is_remote_row))
 def list_records(  # noqa: PLR0913
     db: Database,
     record_type: str,

@@ -37,7 +37,7 @@ from lms_desktop.school.machines import (
     machines,  # noqa: F401
 )
 from lms_desktop.school.messages import threads  # noqa: F401
-from lms_desktop.school.paper import decisions, placements, print_runs, scans, scripts  # noqa: F401
+from lms_desktop.school.paper import decisions, placements, print_runs, returned, scans, scripts  # noqa: F401
 from lms_desktop.school.people import appearance, erasures, people  # noqa: F401
 from lms_desktop.school.programming import code_tests  # noqa: F401
 from lms_desktop.school.quizzes import bank as item_bank  # noqa: F401

@@ -79,6 +79,10 @@ class App:
         self.prefetch_lock = asyncio.Lock()
         self.new_replies: dict[int, float] = {}
         """When each reply in a discussion was last shown as unread, in monotonic seconds."""
+        self.photos = photos
+        self.scans: dict[bytes, bytes] = {}
+        """The latest pages of scripts, by manifest. They are never written to the device's storage."""
+        self.scan_lock = asyncio.Lock()
         self.selections = SelectionStore(
             storage, folder, self._owner, self.uploads, photos, lambda: self.emit("uploads")
         )
@@ -282,6 +286,7 @@ class App:
         session = self._session
         self._link = None
         self._session = None
+        self.scans.clear()
         if session is not None:
             session.sign_out()
             self._set_problem(_unpaired_error())

@@ -11,6 +11,7 @@ from typing import Final
 
 from latex2mathml.converter import convert
 
+from lms_desktop.assessment.text import item_html
 from lms_desktop.i18n import _
 from lms_desktop.text.markdown import (
     IMAGE_URL,
@@ -77,6 +78,11 @@ def render_document(text: str, files: str) -> Element:
 def render_message(text: str) -> Element:
     """Render feedback, an answer or a quote, in which HTML is shown as typed."""
     return _render(markdown_to_html(text[:MAX_CHARS], is_message=True), len(text), 0, "")
+
+
+def render_item(text: str) -> Element:
+    """Render a question, an option or their feedback. Pictures are replaced by their descriptions."""
+    return _render(item_html(text[:MAX_CHARS]), len(text), 0, "")
 
 
 def external_link(selector: str, url: str, *content: Content) -> Element:

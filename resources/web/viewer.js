@@ -16,7 +16,8 @@ export async function showFile(node, file, signal) {
     if (file.type === "application/pdf") return await showPdf(node, file, signal);
     const url = URL.createObjectURL(new Blob([file.data], { type: file.type }));
     signal.addEventListener("abort", () => URL.revokeObjectURL(url));
-    if (node.localName === "div") await showImage(node, file, url);
+    if (file.longSide) await showScan(node, file, url);
+    else if (node.localName === "div") await showImage(node, file, url);
     else if (node.localName === "img") Object.assign(node, { src: url, onerror: () => node.classList.add("broken") });
     else await showRecording(node, file, url);
   } catch (error) {
@@ -39,10 +40,12 @@ const loaded = (node, event) =>
     node.addEventListener("error", reject);
   });
 
+const pinFontSize = (width, height) => Math.hypot(width, height) / 45;
+
 function overlay(file, index, ...size) {
   const [width, height] = size.map((points) => points * UNITS_PER_POINT);
   const marks = file.marks.filter(([page]) => page === index).map(([, mark]) => mark);
-  const fontSize = Math.hypot(width, height) / 45;
+  const fontSize = pinFontSize(width, height);
   return h("svg", { viewBox: `0 0 ${width} ${height}`, "font-size": fontSize, "aria-hidden": "true" }, ...marks);
 }
 
@@ -52,6 +55,22 @@ async function showImage(node, file, url) {
   const scale = Math.min(POINTS_PER_PIXEL, MAX_SIDE_PT / Math.max(image.width, image.height));
   const marks = overlay(file, 0, image.width * scale, image.height * scale);
   patch(node, [h("div", { class: "sheet" }, h("img", { src: url, alt: file.label }), marks)]);
+}
+
+/** Show a page of a script. Like its shapes, it is turned about the origin, and the view box follows it. */
+async function showScan(node, file, url) {
+  const image = Object.assign(new Image(), { src: url });
+  await loaded(image, "load");
+  const scale = file.longSide / Math.max(image.width, image.height);
+  const size = { width: image.width * scale, height: image.height * scale };
+  const [width, height] = file.turns % 2 ? [size.height, size.width] : [size.width, size.height];
+  const left = file.turns === 1 || file.turns === 2 ? -width : 0;
+  const top = file.turns >= 2 ? -height : 0;
+  const viewBox = `${left} ${top} ${width} ${height}`;
+  const attrs = { viewBox, "font-size": pinFontSize(width, height), role: "img", "aria-label": file.label };
+  const scan = h("image", { href: url, ...size, transform: `rotate(${90 * file.turns})` });
+  patch(node, [h("div", { class: "sheet" }, h("svg", attrs, scan, ...file.shapes))]);
+  node.firstChild.style.aspectRatio = width / height;
 }
 
 async function showRecording(node, file, url) {

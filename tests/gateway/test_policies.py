@@ -13,6 +13,7 @@ from msgspec import Raw
 from msgspec import inspect as types
 
 import lms_desktop.node.node  # noqa: F401 (defines every request)
+from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.courses import announcements, course, drafts, images
 from lms_desktop.client.courses.audience import assign_to
@@ -26,9 +27,18 @@ from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.regrade_requests import load_regrades, reply_to_request, request_regrade
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.messages import sending, threads
-from lms_desktop.client.records import release_records, save_record
+from lms_desktop.client.paper.print_runs import load_print_runs, save_print_run
+from lms_desktop.client.paper.scripts import load_script
+from lms_desktop.client.records import (
+    prepare_save,
+    release_records,
+    release_with_grades,
+    save_record,
+    upload_blob,
+)
 from lms_desktop.client.report_cards.class_cards import load_card_sheet
 from lms_desktop.client.report_cards.signing import sign_cards
 from lms_desktop.client.session import Session
@@ -50,11 +60,16 @@ from lms_desktop.school.discussions.keys import list_topic_keys
 from lms_desktop.school.discussions.listing import PostFilter, list_topic_posts
 from lms_desktop.school.gradebook.gradebook import FinalOverride
 from lms_desktop.school.grading.grades import get_grade_file, list_assignment_grades
+from lms_desktop.school.grading.regrade_requests import RegradeRequest
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.machines.machines import list_machines
+from lms_desktop.school.paper.decisions import ScriptDecision
+from lms_desktop.school.paper.print_runs import PrintRun
+from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.queries import QUERIES
-from lms_desktop.school.records import RECORD_TYPES, list_records
+from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, QuizAnswerKey, QuizReview
+from lms_desktop.school.records import RECORD_TYPES, RecordAddress, list_records
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.submissions.submissions import (
     Submission,
@@ -72,6 +87,8 @@ from tests.support.exams import open_exam
 from tests.support.images import png
 from tests.support.polling import eventually
 from tests.support.report_cards import add_tutor_group, issue_all
+from tests.support.returned_scripts import return_quiz, wait_for_sync
+from tests.support.scripts import give_script, page_jpeg, upload_page
 from tests.support.terms import define_terms
 
 UNLIMITED = Rate(10**9, 1)
@@ -181,6 +198,49 @@ async def plant_posts(room: Classroom, other_course: int) -> tuple[list[int], di
     ], secrets
 
 
+async def plant_scripts(room: Classroom) -> tuple[list[int], list[bytes], dict[str, bytes]]:
+    """Add a quiz on paper that was returned to both students. Return IDs, hidden blobs and other secrets."""
+    staff = room.instructor
+    student, classmate = (each.person.number for each in room.students)
+    quiz = await return_quiz(staff, room.course, classmate)
+    scope: dict[str, Any] = {"course": room.course, "assignment": quiz.assignment}
+    await request_regrade(room.students[1], **scope, text=SECRET)
+    (thread,) = (await load_regrades(staff, **scope)).threads
+    await reply_to_request(staff, thread, SECRET)
+    pages = [await upload_page(staff, page_jpeg(number)) for number in range(3)]
+    misassigned, own, unreleased = pages
+    for page in pages:
+        await give_script(staff, **scope, student=student, pages=[page])
+        if page is not unreleased:
+            await release_with_grades(staff, **scope, students=[student])
+            await wait_for_sync(staff)
+    await save_print_run(staff, PrintLayout("0" * 10, ()), **scope, students=())
+    online = await open_exam(staff, room.course)
+    review = QuizReview(bytes(32), blob=await upload_blob(staff, SECRET.encode()))
+    await save_record(
+        staff, review, course=room.course, assignment=online.assignment, student=student, release=True
+    )
+    rows = [
+        row
+        for record_type in RECORD_TYPES
+        for assignment in (quiz.assignment, online.assignment)
+        for row in await staff.query(list_records, record_type, 0, room.course, assignment, None, None, True)
+    ]
+    _misassigned, released, _unreleased = (
+        row for row in rows if row.type == Script.TYPE and row.student == student
+    )
+    assert {ScriptDecision.TYPE, QuizAnswerKey.TYPE, PrintRun.TYPE} <= {row.type for row in rows}
+    secrets = {f"{row.type} {row.item}": row.commitment for row in rows if row is not released}
+    other = await load_script(staff, **scope, student=classmate)
+    (run,) = await load_print_runs(staff, **scope)
+    assert other is not None
+    assert review.blob is not None
+    blobs = [page.image for page in (misassigned, unreleased, *other.content.pages)]
+    blobs += run.content.blob, review.blob
+    assert own.image not in blobs
+    return [quiz.assignment, online.assignment], [quiz.manifest, *(blob.manifest for blob in blobs)], secrets
+
+
 async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[bytes], dict[str, bytes]]:
     """Add what the first student must not see. Return its IDs, its other keys, and bytes that betray it."""
     staff, (student, classmate) = room.instructor, room.students
@@ -231,6 +291,9 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
         staff, [card.row for line, card in signed.cards if line.student == classmate.person.number]
     )
     manifests += [card.content.blob.manifest for _line, card in signed.cards]
+    tests_on_paper, scans, script_secrets = await plant_scripts(room)
+    ids += tests_on_paper
+    manifests += scans
     chunks = [(await get_manifest(staff.link, digest)).hashes[0] for digest in manifests]
     topics, topic_secrets = await plant_posts(room, other)
     ids += topics
@@ -242,6 +305,7 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     ids.append(thread.question)
     secrets = {
         **topic_secrets,
+        **script_secrets,
         "classmate's thread": encode(thread.question),
         "reply to a classmate": encode(reply.record_id),
         "hidden content": SECRET.encode(),
@@ -333,6 +397,8 @@ def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
         }
         calls = dict(every_request(known))
         calls["GetTutorState"] = [local.GetTutorState(ids[0])]
+        for request_type in (local.FetchManifest, local.FetchChunk):
+            calls[request_type.__name__] = [request_type(key) for key in keys]
         calls["ListOutbox"] += [local.ListOutbox(None)]
         writes = [
             local.Submit(command(signer, author, kind), None, "")
@@ -367,6 +433,27 @@ def test_no_query_rpc_or_command_serves_a_stranger_or_a_classmate(
             *("ListOutbox", "GetEnvelope", "GetCommand", "GetCommandResult", "GetReceipt"),
             "GetChunkProgress",  # answered by the device itself
         }
+
+    asyncio.run(scenario())
+
+
+def test_the_only_record_that_is_written_at_home_is_a_regrade_request(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        student = classroom.students[0].person.number
+        quiz = await return_quiz(classroom.instructor, classroom.course, student)
+        scope: dict[str, Any] = {"course": quiz.course, "assignment": quiz.assignment, "student": student}
+        request = RegradeRequest(None, "", "Why?")
+        async with open_home(classroom) as home:
+            phone = await home.pair(classroom.students[0])
+            assert (
+                await refusal_of(save_record(phone, request, **scope, linked_blobs={quiz.manifest: 1}))
+                == Refusal.NOT_ALLOWED
+            )
+            checkpoint = await prepare_save(
+                phone, AttemptCheckpoint(b""), RecordAddress(**scope, slot=0), None, release=False
+            )
+            assert await refusal_of(phone.send(checkpoint, label="")) == Refusal.NOT_ALLOWED
+            assert not (await save_record(phone, request, **scope)).is_pending
 
     asyncio.run(scenario())
 

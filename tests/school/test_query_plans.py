@@ -14,7 +14,7 @@ from lms_desktop.school.gradebook import gradebook
 from lms_desktop.school.grading import grades, regrade_requests, rewrap
 from lms_desktop.school.machines import machines
 from lms_desktop.school.messages import threads
-from lms_desktop.school.paper import placements
+from lms_desktop.school.paper import placements, returned
 from lms_desktop.school.quizzes import quizzes
 from lms_desktop.school.report_cards import cards, term_reports, tutor_groups
 from lms_desktop.school.submissions import receipt_verification, submission_status, submissions
@@ -52,6 +52,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (listing.list_rejected_posts, (1, 1)),
     (tutor_groups.list_tutees, (1,)),
     (term_reports.list_received_reports, (1, 1)),
+    (returned.list_unread_scripts, (1,)),
     (cards.list_released_cards, (1,)),
     (cards.list_unread_cards, (1,)),
     (cards.list_seals, (1,)),

@@ -76,6 +76,7 @@ from tests.screens.materials import material_screens
 from tests.screens.programming import programming_screens
 from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.report_cards import report_card_screens
+from tests.screens.returned_scripts import returned_script_screens
 from tests.screens.script_grading import script_grading_screens
 from tests.screens.student import (
     catching_up_screen,
@@ -536,6 +537,7 @@ async def capture_all(
                 theme.apply(scheme)
                 camera = Camera(folder / scheme, wanted, size)
                 await quiz_result_screens(camera, school)
+                await returned_script_screens(camera, school)
                 await discussion_screens(camera, school)
                 await script_grading_screens(camera, school)
                 await report_card_screens(camera, school)

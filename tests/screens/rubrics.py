@@ -6,7 +6,6 @@ from PySide6.QtWidgets import QLineEdit
 
 from lms_desktop.client.grading import grades, regrade_requests
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.grading.regrade_requests import RegradeSettingsDialog
 from lms_desktop.views.grading.rubric_editor import RubricDialog
@@ -28,7 +27,7 @@ async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) 
         mia,
         course=grade.row.course,
         assignment=assignment,
-        criterion=SAMPLE_RUBRIC.criteria[1],
+        subject=regrade_requests.list_subjects(grade.content)[1],
         text="I explain it in the last line.",
     )
     await wait_for_render(window)

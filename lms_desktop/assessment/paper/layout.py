@@ -16,6 +16,8 @@ MAX_COPIES: Final = 999
 MAX_PAGES: Final = 99
 """Per copy."""
 RUN_ID_LENGTH: Final = 10
+DEFAULT_LONG_SIDE_PT: Final = 842.0
+"""The longer side of A4, which a scan that is not straightened is taken to have."""
 
 RunId = Annotated[str, Meta(pattern=f"^[0-9A-Z]{{{RUN_ID_LENGTH}}}$")]
 """Random, so that it says nothing about the school, the test or the student."""

@@ -2,6 +2,8 @@
 
 import re
 
+from lms_desktop.assessment.items import ItemReview
+from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.school import limits
@@ -86,3 +88,19 @@ def format_grading(content: Assignment | ItemSummary) -> str:
     if content.grading is GradingType.COMPLETION:
         return _("complete/incomplete, {points}").format(points=points)
     return points
+
+
+def describe_credit(review: ItemReview, possible: int) -> tuple[str, str]:
+    """Return the (text, colour tone) of a response's score, out of `possible` hundredths."""
+    if review.credit is None:
+        return _("This question is graded by an instructor."), "accent"
+    if review.credit == FULL_CREDIT:
+        text = _("Correct: {points} / {possible}")
+        tone = "success"
+    elif review.credit > 0:
+        text = _("Partly correct: {points} / {possible}")
+        tone = "warning"
+    else:
+        text = _("Incorrect: {points} / {possible}")
+        tone = "danger"
+    return text.format(points=format_points(review.points), possible=format_points(possible)), tone

@@ -1,21 +1,34 @@
 """Allowing, sending and answering regrade requests."""
 
+import asyncio
 import secrets
+from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
-from lms_desktop.assessment.rubrics import Criterion
+from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.records import LoadedRecord, load_records, save_record
-from lms_desktop.client.session import Session, WriteResult
-from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import has_passed
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import GetEnvelope
+from lms_desktop.school.deadlines import DAY, has_passed
 from lms_desktop.school.grading.regrade_requests import (
     MAX_MESSAGE_LENGTH,
+    RegradeNoticeRow,
     RegradeReply,
     RegradeRequest,
+    RegradeWindowRow,
     RegradeWindowSet,
     get_regrade_window,
+    list_regrade_replies,
 )
+from lms_desktop.school.records import OwnRecordSave
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.wire import decode
+
+REPLY_NOTICE_TTL_MS: Final = 7 * DAY
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,9 +46,9 @@ class RegradeThread:
 
 @dataclass(frozen=True, slots=True)
 class Regrades:
-    """An assignment's deadline for requests (Unix ms, None if not allowed), and those the user can read."""
+    """When an assignment's requests are accepted (None if they are not), and those the user can read."""
 
-    until: int | None = None
+    window: RegradeWindowRow | None = None
     threads: tuple[RegradeThread, ...] = ()
 
     def open_threads(self, student: int) -> list[RegradeThread]:
@@ -44,12 +57,65 @@ class Regrades:
             thread for thread in self.threads if thread.request.row.student == student and not thread.replies
         ]
 
+    def open_until(self, released_at: int) -> int | None:
+        """Return the deadline for a grade that was released at a time, or None if it has passed (Unix ms)."""
+        if self.window is None:
+            return None
+        until = self.window.deadline(released_at)
+        return None if has_passed(until, now_ms()) else until
+
+
+@dataclass(frozen=True, slots=True)
+class RegradeSubject:
+    """What a request is about. See `RegradeRequest`."""
+
+    title: str = ""
+    criterion: int | None = None
+    question: int | None = None
+
+    @property
+    def label(self) -> str:
+        return self.title or _("Whole grade")
+
+
+WHOLE_GRADE: Final = RegradeSubject()
+
+
+def list_subjects(grade: GradeContent, questions: Sequence[RegradeSubject] = ()) -> list[RegradeSubject]:
+    """Return what a student can contest. A quiz's questions replace its rubric, which repeats their total."""
+    if questions:
+        return [WHOLE_GRADE, *questions]
+    criteria = grade.rubric.rubric.criteria if grade.rubric else ()
+    return [*(RegradeSubject(criterion.title, criterion.id) for criterion in criteria), WHOLE_GRADE]
+
+
+def describe_deadline(until: int | None, zone: str) -> str:
+    """Put the result of `Regrades.open_until` into words."""
+    if until is None:
+        return _("Regrade requests are closed.")
+    return _("Open until {when}.").format(when=format_datetime(until, zone, now_ms()))
+
+
+async def describe_window(session: Session, *, assignment: int) -> str:
+    """Tell staff whether, and for how long, students can request a regrade."""
+    windows = await session.query(get_regrade_window, assignment)
+    if windows and (days := windows[0].days):
+        return ngettext(
+            "Students can request a regrade for {n} day.",
+            "Students can request a regrade for {n} days.",
+            days,
+        ).format(n=days)
+    if not windows or has_passed(windows[0].until, now_ms()):
+        return _("Regrade requests are closed.")
+    when = format_datetime(windows[0].until, session.zone, now_ms())
+    return _("Students can request a regrade until {when}.").format(when=when)
+
 
 async def load_regrades(session: Session, *, course: int, assignment: int) -> Regrades:
-    """Load an assignment's regrade deadline and requests."""
-    windows = await session.query(get_regrade_window, assignment)
-    requests = await load_records(
-        session, RegradeRequest, course=course, assignment=assignment, skip_locked=True
+    """Load an assignment's regrade window and requests."""
+    windows, requests = await asyncio.gather(
+        session.query(get_regrade_window, assignment),
+        load_records(session, RegradeRequest, course=course, assignment=assignment, skip_locked=True),
     )
     replies: dict[tuple[int, int], list[LoadedRecord[RegradeReply]]] = {}
     if requests:
@@ -61,42 +127,74 @@ async def load_regrades(session: Session, *, course: int, assignment: int) -> Re
         RegradeThread(request, tuple(replies.get((request.row.student, request.row.slot), ())))
         for request in requests
     )
-    return Regrades(windows[0].until if windows else None, tuple(threads))
+    return Regrades(windows[0] if windows else None, tuple(threads))
 
 
-async def allow_regrade_requests(session: Session, *, assignment: int, until: int | None) -> WriteResult:
-    """Accept requests until a time (Unix ms), or stop accepting them if it is None.
+async def allow_regrade_requests(
+    session: Session, *, assignment: int, until: int | None, days: int = 0
+) -> WriteResult:
+    """Accept requests until a time (Unix ms), for some days after each release, or with neither not at all.
 
     Raises:
         InvalidInputError: The time has passed.
     """
     if until is not None and has_passed(until, await session.now_ms()):
         raise InvalidInputError(_("This deadline has passed."), hint=_("Choose a later date."))
-    return await session.send(RegradeWindowSet(assignment, until), label=_("Regrade requests"))
+    return await session.send(RegradeWindowSet(assignment, until, days), label=_("Regrade requests"))
 
 
 async def request_regrade(
-    session: Session, *, course: int, assignment: int, criterion: Criterion | None, text: str
+    session: Session,
+    *,
+    course: int,
+    assignment: int,
+    text: str,
+    subject: RegradeSubject = WHOLE_GRADE,
+    command_id: CommandRef | None = None,
 ) -> WriteResult:
-    """Ask for a review of one criterion of the user's released grade, or of the whole grade.
+    """Ask for a review of the user's released grade, or of a part of it.
+
+    Args:
+        command_id: See `Session.send`.
 
     Raises:
         InvalidInputError: The text is empty or too long, or the same request is still unanswered.
         CommandRejectedError: Requests are not allowed, or the deadline has passed.
     """
-    subject = (None, "") if criterion is None else (criterion.id, criterion.title)
-    request = RegradeRequest(subject[0], subject[1], clean_message(text))
+    request = RegradeRequest(subject.criterion, subject.title, clean_message(text), question=subject.question)
     student = session.person.number
     regrades = await load_regrades(session, course=course, assignment=assignment)
-    if any(
-        thread.request.content.criterion == request.criterion for thread in regrades.open_threads(student)
-    ):
-        raise InvalidInputError(_("You have already requested this regrade."), hint=_("Wait for the reply."))
+    for thread in regrades.open_threads(student):
+        earlier = thread.request.content
+        if (earlier.criterion, earlier.question) == (subject.criterion, subject.question):
+            raise InvalidInputError(
+                _("You have already requested this regrade."), hint=_("Wait for the reply.")
+            )
     # Below 2**32, so that it is never mistaken for a record ID.
     slot = secrets.randbits(32)
     return await save_record(
-        session, request, course=course, assignment=assignment, student=student, slot=slot
+        session,
+        request,
+        course=course,
+        assignment=assignment,
+        student=student,
+        slot=slot,
+        command_id=command_id,
     )
+
+
+async def list_recent_replies(session: Session) -> list[RegradeNoticeRow]:
+    """Return the replies that the student has received within `REPLY_NOTICE_TTL_MS`."""
+    return await session.query(list_regrade_replies, session.person.number, now_ms() - REPLY_NOTICE_TTL_MS)
+
+
+async def count_waiting_requests(session: Session, *, assignment: int) -> int:
+    """Return how many of the user's requests are still in the outbox, as they are without a quorum."""
+    items = [item for item in await session.pending() if item.kind == OwnRecordSave.KIND]
+    waiting = [item for item in items if not item.state.is_settled]
+    envelopes = await asyncio.gather(*(session.link.call(GetEnvelope(*item.key)) for item in waiting))
+    saves = (decode(OwnRecordSave, Envelope.parse(raw).body) for raw in envelopes if raw)
+    return sum(save.type == RegradeRequest.TYPE and save.assignment == assignment for save in saves)
 
 
 async def reply_to_request(session: Session, thread: RegradeThread, text: str) -> WriteResult:

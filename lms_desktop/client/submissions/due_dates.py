@@ -13,7 +13,7 @@ from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 def explain_no_work(*, is_on_paper: bool) -> str:
     """Tell a student why they have nothing to submit."""
     if is_on_paper:
-        return _("You write this on paper, and your instructor collects it. There is nothing to submit here.")
+        return _("You write this on paper, and your instructor collects it.")
     return outcome_message(Outcome.NOTHING_TO_SUBMIT)
 
 

@@ -116,7 +116,11 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
         return _(
             "The due date has passed. Your first post will be marked late."
         ) if is_missing else "", "warning"
-    if deadline.status.exempt or (current and not deadline.accepts_submissions):
+    if (
+        deadline.status.exempt
+        or details.is_returned_on_paper
+        or (current and not deadline.accepts_submissions)
+    ):
         return "", "accent"
     is_missing = deadline.accepts_submissions and deadline.is_overdue and current is None
     return deadline.late_policy_text(), "warning" if is_missing else "accent"

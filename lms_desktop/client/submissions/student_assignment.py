@@ -98,6 +98,11 @@ class AssignmentDetails:
         """The version that will be graded, if any."""
         return next((version for version in self.versions if version.is_current), None)
 
+    @property
+    def is_returned_on_paper(self) -> bool:
+        """Whether it was written on paper and its grade is released, so nothing is left to do."""
+        return self.row.content.is_on_paper and self.grade is not None
+
 
 async def load_assignment_details(session: Session, *, assignment: int) -> AssignmentDetails:
     """Load an assignment with the signed-in student's due date, submissions and grade.

@@ -8,12 +8,11 @@ from typing import Final
 import pypdfium2
 from PIL import Image
 
-from lms_desktop.assessment.paper.layout import Box
+from lms_desktop.assessment.paper.layout import DEFAULT_LONG_SIDE_PT, Box
 from lms_desktop.documents.paper.scan_messages import PageImage
 
 JPEG_QUALITY: Final = 70
 THUMBNAIL_SIDE: Final = 320
-DEFAULT_LONG_SIDE_PT: Final = 842.0
 
 
 def encode_jpeg(image: Image.Image, quality: int = JPEG_QUALITY) -> bytes:

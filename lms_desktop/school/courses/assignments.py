@@ -348,10 +348,19 @@ def require_course_assignment(db: Database, course: int, assignment: int | None)
 
 def is_topic(db: Database, assignment: int) -> bool:
     """Return whether a published assignment is a topic of a class discussion. That never changes."""
+    return _has_type(db, assignment, SubmissionType.DISCUSSION)
+
+
+def is_on_paper(db: Database, assignment: int) -> bool:
+    """Return whether a published assignment or quiz is written on paper."""
+    return _has_type(db, assignment, SubmissionType.PAPER)
+
+
+def _has_type(db: Database, assignment: int, submission_type: SubmissionType) -> bool:
     sql = """
         SELECT 1 FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.assignment = ? AND r.submission_type = ?"""
-    return db.execute(sql, (assignment, SubmissionType.DISCUSSION)).fetchone() is not None
+    return db.execute(sql, (assignment, submission_type)).fetchone() is not None
 
 
 def _require_ordered_dates(content: Assignment) -> None:

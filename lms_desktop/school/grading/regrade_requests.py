@@ -6,11 +6,12 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines
-from lms_desktop.school.courses.assignments import require_assignment_staff
+from lms_desktop.school.courses.assignments import is_on_paper, require_assignment_staff
 from lms_desktop.school.courses.courses import teaches_student_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave, Writers
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -18,31 +19,47 @@ from lms_desktop.school.rules import (
     require,
     require_no_row,
     rule,
+    select_int,
 )
 from lms_desktop.school.schema import Command, Database, Number, Timestamp, Trait
 from lms_desktop.school.submissions.submission_status import get_current_records
+from lms_desktop.wire import Count, Since
 
 MAX_REQUESTS = 40
 """Per student and assignment."""
 MAX_MESSAGE_LENGTH = 4_000
 MAX_NOTICES = 50
+MAX_WINDOW_DAYS = 365
+PAPER_WINDOW_DAYS = 7
+"""The `RegradeWindowSet.days` of work on paper until staff set a window, because a scan can be misread."""
 
 _Message = Annotated[str, Meta(max_length=MAX_MESSAGE_LENGTH)]
 
 
 class RegradeWindowSet(Command):
-    """Accept regrade requests to the end of the minute ``until``, or none if that is None (course staff)."""
+    """Accept regrade requests to the end of the minute ``until``, or none if that is None (course staff).
+
+    Attributes:
+        days: Instead of ``until``, accept each student's for this long after their grade was last released.
+    """
 
     TRAITS = Trait.RESTORABLE
 
     assignment: Number
     until: Timestamp | None
+    days: Annotated[int, Meta(ge=0, le=MAX_WINDOW_DAYS), Since(2)] = 0
 
 
 class RegradeRequest(RecordContent):
-    """A student's request to review one criterion, or the whole grade if ``criterion`` is None."""
+    """A student's request to review one criterion, one question of a quiz, or else the whole grade.
+
+    Attributes:
+        title: Names the criterion or the question.
+        question: `ItemPrompt.item`. The number that a student sees depends on their draw.
+    """
 
     TYPE = "regrade-request"
+    REMOTE = True
     POLICY = RecordPolicy(
         N_("Regrade request"),
         Changes.GRADES,
@@ -55,16 +72,21 @@ class RegradeRequest(RecordContent):
     criterion: int | None
     title: _Message
     text: _Message
+    question: Annotated[Count | None, Since(2)] = None
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
         """Require an open window and a released grade. A request cannot be rewritten."""
         address = command.address
         windows = get_regrade_window(db, address.assignment)
-        require(
-            windows and not deadlines.has_passed(windows[0].until, ctx.timestamp), Outcome.REGRADES_CLOSED
-        )
-        require(get_current_records(db, address.assignment, address.student).released, Outcome.NOT_RELEASED)
+        require(windows, Outcome.REGRADES_CLOSED)
+        grade = get_current_records(db, address.assignment, address.student).released
+        released_at = ctx.timestamp
+        if grade:
+            released_at = select_int(db, "SELECT released FROM school_grades WHERE grade = ?", (grade,))
+        until = windows[0].deadline(released_at)
+        require(not deadlines.has_passed(until, ctx.timestamp), Outcome.REGRADES_CLOSED)
+        require(grade, Outcome.NOT_RELEASED)
         sql = """
             SELECT 1 FROM school_records
             WHERE type = ? AND course = ? AND assignment = ? AND student = ? AND slot = ?"""
@@ -75,6 +97,8 @@ class RegradeReply(RecordContent):
     """A grader's reply, which closes the request in the same slot."""
 
     TYPE = "regrade-reply"
+    REMOTE = True
+    REMOTE_HISTORY = True
     POLICY = RecordPolicy(
         N_("Reply to a regrade request"),
         Changes.GRADES,
@@ -87,7 +111,11 @@ class RegradeReply(RecordContent):
 
 
 register_tables("""
-CREATE TABLE IF NOT EXISTS school_regrade_windows (assignment INTEGER PRIMARY KEY, until INTEGER);
+CREATE TABLE IF NOT EXISTS school_regrade_windows (
+    assignment INTEGER PRIMARY KEY,
+    until INTEGER,
+    days INTEGER NOT NULL
+);
 """)
 
 
@@ -100,15 +128,22 @@ CREATE TABLE IF NOT EXISTS school_regrade_windows (assignment INTEGER PRIMARY KE
 )
 def _apply_regrade_window_set(db: Database, command: RegradeWindowSet, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
+    require(command.until is None or not command.days, Outcome.INVALID)
     effects = (command.assignment, command.until)
-    db.execute("INSERT OR REPLACE INTO school_regrade_windows VALUES (?, ?)", effects)
-    return assignment.rule_result(effects, Changes.GRADES, count=int(command.until is not None))
+    db.execute("INSERT OR REPLACE INTO school_regrade_windows VALUES (?, ?, ?)", (*effects, command.days))
+    is_allowed = command.until is not None or command.days > 0
+    return assignment.rule_result(effects, Changes.GRADES, count=int(is_allowed))
 
 
 class RegradeWindowRow(Row):
-    """The deadline for an assignment's regrade requests."""
+    """When an assignment's regrade requests are accepted. ``until`` is 0 if ``days`` applies instead."""
 
     until: int
+    days: Annotated[int, Since(2)] = 0
+
+    def deadline(self, released_at: int) -> int:
+        """Return the last minute for a student whose grade was released at a time. Both are Unix ms."""
+        return released_at + self.days * deadlines.DAY if self.days else self.until
 
 
 class RegradeNoticeRow(Row):
@@ -123,11 +158,14 @@ class RegradeNoticeRow(Row):
     timestamp: int
 
 
-@query
+@query(remote=Remote())
 def get_regrade_window(db: Database, assignment: int) -> list[RegradeWindowRow]:
-    """Return the deadline for regrade requests, or no rows if they are not allowed."""
-    sql = "SELECT until FROM school_regrade_windows WHERE assignment = ? AND until NOT NULL"
-    return fetch_rows(RegradeWindowRow, db.execute(sql, (assignment,)))
+    """Return when regrade requests are accepted, or no rows if they are not allowed."""
+    sql = "SELECT until, days FROM school_regrade_windows WHERE assignment = ?"
+    if window := db.execute(sql, (assignment,)).fetchone():
+        until, days = window
+        return [RegradeWindowRow(until or 0, days)] if until is not None or days else []
+    return [RegradeWindowRow(0, PAPER_WINDOW_DAYS)] if is_on_paper(db, assignment) else []
 
 
 def _select_notices(db: Database, members: str, where: str, *arguments: int | str) -> list[RegradeNoticeRow]:
@@ -152,7 +190,7 @@ def list_open_regrade_requests(db: Database, grader: int) -> list[RegradeNoticeR
     return _select_notices(db, "school_staff", where, RegradeRequest.TYPE, grader, RegradeReply.TYPE)
 
 
-@query
+@query(remote=Remote("student"))
 def list_regrade_replies(db: Database, student: int, since: int) -> list[RegradeNoticeRow]:
     """Return the replies that a student has received since a time (Unix ms)."""
     where = "f.student = ? AND d.student = f.student AND i.timestamp >= ?"

@@ -7,11 +7,14 @@ from types import GenericAlias
 from typing import Annotated, Any, Final
 
 from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.school.courses.assignments import is_on_paper
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.home_access.devices import DeviceKind
 from lms_desktop.school.limits import MAX_NUMBER
+from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.queries import QUERIES, Row, query
+from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
 from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.schema import Database, Hash, Number, length_range
@@ -98,7 +101,11 @@ class BlobUseRow(Row):
 
 @query
 def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifest: bytes) -> list[BlobUseRow]:
-    """Return where a student sees a blob: in current course content, or their own work, feedback or card."""
+    """Return where a student sees a blob: in current course content, or their own work, feedback or card.
+
+    Of a script and its results, only the newest released version counts: an earlier one may have had a
+    classmate's page.
+    """
     sql = """
         WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
         SELECT item.course, item.assignment FROM (
@@ -120,7 +127,23 @@ def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifes
         WHERE i.student = :student AND i.type = :card AND i.manifest = :manifest"""
     viewer = _viewer(db, student, permits)
     uses = db.execute(sql, {"student": student, "manifest": manifest, "card": ReportCard.TYPE}).fetchall()
+    uses += _list_script_blob_uses(db, student, manifest)
     return [BlobUseRow(*use) for use in uses if viewer.sees(*use)]
+
+
+def _list_script_blob_uses(db: Database, student: int, manifest: bytes) -> list[tuple[int, int]]:
+    sql = """
+        SELECT course, assignment FROM (
+            SELECT i.course, i.assignment, i.manifest, max(i.position) AS position FROM school_items i
+            CROSS JOIN school_item_recipients r ON r.item = i.item AND r.recipient = i.student
+            CROSS JOIN school_records d ON d.item = i.item
+            WHERE i.student = :student AND i.type IN (:script, :review) GROUP BY i.type, i.assignment
+        ) newest WHERE manifest = :manifest OR EXISTS (
+            SELECT 1 FROM school_linked_blobs l
+            WHERE l.position = newest.position AND l.manifest = :manifest)"""
+    parameters = {"student": student, "manifest": manifest, "script": Script.TYPE, "review": QuizReview.TYPE}
+    rows = db.execute(sql, parameters).fetchall()
+    return [(course, assignment) for course, assignment in rows if is_on_paper(db, assignment)]
 
 
 class PairedDeviceRow(Row):

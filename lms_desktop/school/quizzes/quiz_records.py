@@ -6,9 +6,10 @@ from msgspec import Meta
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.assignments import is_on_paper
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
-from lms_desktop.school.schema import Hash
+from lms_desktop.school.schema import Database, Hash
 from lms_desktop.wire import Count, Record, Since
 
 MAX_EXTRA_PERCENT: Final = 300
@@ -165,6 +166,7 @@ class QuizReview(RecordContent):
     """The results of a student's counted attempt, inline or, if large, in `blob`. `digest` is their hash."""
 
     TYPE = "quiz-review"
+    REMOTE = True
     POLICY = RecordPolicy(
         label=N_("Quiz results"),
         changes=Changes.GRADES,
@@ -180,6 +182,11 @@ class QuizReview(RecordContent):
     inline: Annotated[bytes, Meta(max_length=MAX_INLINE_REVIEW_BYTES)] = b""
     blob: RecordBlob | None = None
     padded_size: Annotated[int, Meta(ge=0, le=MAX_INLINE_REVIEW_BYTES)] = 0
+
+    @classmethod
+    def is_remote_for(cls, db: Database, assignment: int) -> bool:
+        """A quiz that is taken on a school computer is also reviewed only there."""
+        return is_on_paper(db, assignment)
 
     @property
     def padding_size(self) -> int:

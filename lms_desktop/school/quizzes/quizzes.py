@@ -17,6 +17,7 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
     AssignmentInfo,
     SubmissionType,
+    is_on_paper,
     require_active_assignment,
     require_assignment_staff,
 )
@@ -37,6 +38,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, PracticeKey, QuizAnswerKey
 from lms_desktop.school.records import RecordAddress, unlink_blobs
+from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -638,7 +640,12 @@ UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND n
 """
 
 
-@query
+@query(
+    remote=Remote(
+        where=lambda viewer, row: is_on_paper(viewer.db, row.assignment),
+        blank={"manifest": b"", "key": None, "sitting": (), "grants": (), "retaking": ()},
+    )
+)
 def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
     """Return a quiz, or no rows if the assignment is unknown or of another kind."""
     sql = """

@@ -13,6 +13,7 @@ from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict, load_grade_history
 from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
 from lms_desktop.client.grading.points import format_grade, format_points
+from lms_desktop.client.grading.regrade_requests import describe_window
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card
@@ -72,7 +73,12 @@ class ReleaseDialog(Dialog):
         self.add(conflict_banner(conflicts), self._summary, _stale_zero_banner(preview))
         self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))
         self.add(_script_banner(preview))
-        self.add(self.table, actions, self._effects, None)
+        self.add(self.table, actions)
+        if any(line.row.is_on_paper for line in preview.lines):  # Requests are on without anyone choosing so.
+            self._regrades = label("", "muted")
+            self.add(self._regrades)
+            self.tasks.start(self._load_regrade_window(), on_error=self.show_error)
+        self.add(self._effects, None)
         if self._ready:
             self.tasks.start(self._load_changes(), on_error=self.show_error)
         self._select(self._selected)
@@ -106,6 +112,11 @@ class ReleaseDialog(Dialog):
         if line.row.student in self._selected:
             return _("Ready")
         return _("Released") if line.row.student in self._already_released else _("Skipped")
+
+    async def _load_regrade_window(self) -> None:
+        self._regrades.setText(
+            await describe_window(self._context.session, assignment=self._preview.assignment)
+        )
 
     async def _load_changes(self) -> None:
         release = changes.release_drafts(self._preview.assignment, self._ready)

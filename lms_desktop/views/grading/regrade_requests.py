@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from PySide6.QtWidgets import QCheckBox, QWidget
+from PySide6.QtWidgets import QCheckBox, QRadioButton, QSpinBox, QWidget
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
@@ -16,13 +16,19 @@ from lms_desktop.client.grading.regrade_requests import (
     reply_to_request,
 )
 from lms_desktop.i18n import _
+from lms_desktop.school.grading.regrade_requests import (
+    MAX_WINDOW_DAYS,
+    PAPER_WINDOW_DAYS,
+    RegradeWindowRow,
+    RegradeWindowSet,
+)
 from lms_desktop.views.grade_changes.preview import ChangesTable
 from lms_desktop.views.grade_changes.release_dialogs import script_update_banner
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.screen.student_links import StudentButton
 from lms_desktop.views.submissions.rubric_card import thread_card
-from lms_desktop.views.widgets.common import Banner, hbox, label, named
+from lms_desktop.views.widgets.common import Banner, hbox, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 
@@ -35,13 +41,13 @@ class RegradeSettingsDialog(Dialog):
         self._session = context.session
         self._assignment = grading_list.row.assignment
         text = _("&Allow regrade requests")
-        until = grading_list.regrades.until
+        window = grading_list.regrades.window
         self._allowed = named(QCheckBox(text), "regrades.allowed", text)
-        self._until = DueDateEdit("regrades.until", _("Until"), context.zone, until)
-        self._until.setEnabled(False)
-        self._allowed.toggled.connect(self._until.setEnabled)
-        self._allowed.setChecked(until is not None)
-        self.add(self._allowed, form_field(_("Until"), self._until, zone_hint(context.zone)))
+        deadline = self._create_deadline_fields(window or RegradeWindowRow(0), context.zone)
+        deadline.setEnabled(False)
+        self._allowed.toggled.connect(deadline.setEnabled)
+        self._allowed.setChecked(window is not None)
+        self.add(self._allowed, deadline)
         names = {row.student: row.name for row in grading_list.rows}
         for thread in grading_list.regrades.threads:
             student = thread.request.row.student
@@ -54,10 +60,33 @@ class RegradeSettingsDialog(Dialog):
         self.on_submit = self._save
         FormAutosave(self, context, str(self._assignment))
 
+    def _create_deadline_fields(self, window: RegradeWindowRow, zone: str) -> QWidget:
+        self._until = DueDateEdit("regrades.until", _("Until"), zone, window.until or None)
+        text = _("Days after each grade is released")
+        self._by_release = named(QRadioButton(text), "regrades.by_release", text)
+        self._days = named(QSpinBox(), "regrades.days", text)
+        if not self._session.supports(RegradeWindowSet(self._assignment, None, days=PAPER_WINDOW_DAYS)):
+            return form_field(_("Until"), self._until, zone_hint(zone))
+        by_date = named(QRadioButton(_("Until")), "regrades.by_date", _("Until"))
+        self._days.setRange(1, MAX_WINDOW_DAYS)
+        self._days.setValue(window.days or PAPER_WINDOW_DAYS)
+        for choice, field in ((by_date, self._until), (self._by_release, self._days)):
+            field.setEnabled(False)
+            choice.toggled.connect(field.setEnabled)
+        (self._by_release if window.days else by_date).setChecked(True)
+        hint = label(zone_hint(zone), "small", wrap=True)
+        return wrap_layout(
+            vbox(hbox(self._by_release, self._days, None), hbox(by_date, self._until, None), hint, gap=8)
+        )
+
     async def _save(self) -> None:
-        until = self._until.validated_timestamp() if self._allowed.isChecked() else None
-        await allow_regrade_requests(self._session, assignment=self._assignment, until=until)
-        self.messages.success(_("Regrade requests allowed") if until else _("Regrade requests turned off"))
+        is_allowed = self._allowed.isChecked()
+        days = self._days.value() if is_allowed and self._by_release.isChecked() else 0
+        until = self._until.validated_timestamp() if is_allowed and not days else None
+        await allow_regrade_requests(self._session, assignment=self._assignment, until=until, days=days)
+        self.messages.success(
+            _("Regrade requests allowed") if is_allowed else _("Regrade requests turned off")
+        )
 
 
 class RegradeReplyDialog(Dialog):

@@ -55,6 +55,7 @@ PAGES = {
     "material": ("plan.material_page", "MaterialPage"),
     "attachments": ("viewer.file_pages", "AssignmentFilesPage"),
     "version": ("submissions.submission_files", "SubmissionFilesPage"),
+    "script": ("submissions.own_script", "OwnScriptPage"),
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
     "assignment": ("submissions.assignment_page", "AssignmentPage"),
     "attempt": ("quizzes.attempts.attempt_page", "AttemptPage"),

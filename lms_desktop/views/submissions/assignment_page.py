@@ -23,6 +23,7 @@ from lms_desktop.client.grading.own_grades import (
 )
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.paper.own_scripts import mark_script_seen
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.labels import (
@@ -50,6 +51,7 @@ from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.discussions.panel import DiscussionPanel, TopicPreview
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.plan_steps import STEP_SHORTCUTS, PlanSteps
+from lms_desktop.views.submissions.own_script import load_script_card
 from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
@@ -128,7 +130,7 @@ class AssignmentPage(Page):
         self._closing = label("", "muted", wrap=True)
         self._closing.hide()
         for box in (self._grade, self._versions):
-            box.setLayout(vbox())
+            box.setLayout(vbox(gap=12))
         self._rubric = wrap_layout(vbox(gap=16))
         self.submit_panel = SubmitPanel(self, self._assignment)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
@@ -191,7 +193,10 @@ class AssignmentPage(Page):
         await self._show(details)
         if is_first_load:
             self.context.run_in_background(self._mark_seen(details))
-        self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
+        if details.row.content.is_on_paper:
+            self.context.run_in_background(mark_script_seen(self.session, assignment=self._assignment))
+        else:
+            self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
         claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
         zone = self.context.zone
         self._claims_banner.set_message(
@@ -216,12 +221,18 @@ class AssignmentPage(Page):
         if self._details is None:
             await self._steps.load(details.row.course, self._assignment)
         cards = await load_rubric_cards(self, details)
+        script = await load_script_card(self.context, details.row)
         self.show_assignment(details)
+        if script is not None:
+            self._grade.layout().addWidget(script)
+            self._grade.show()
         clear_layout(self._rubric.layout())
         for card in cards:
             self._rubric.layout().addWidget(card)
         self._rubric.setVisible(bool(cards))
-        if details.row.quiz is not None:
+        if details.is_returned_on_paper:
+            self.quiz_panel.hide()
+        elif details.row.quiz is not None:
             await self.quiz_panel.load(details)
         elif self.session.person.role is Role.STUDENT and details.row.content.is_topic:
             await self._load_discussion()
@@ -241,11 +252,9 @@ class AssignmentPage(Page):
         content = details.row.content
         deadline = details.deadline
         self._title.setText(content.title)
-        due = (
-            _("due {time}").format(time=deadline.due_text)
-            if deadline.has_due_date and deadline.status.is_assigned
-            else _("no due date")
-        )
+        due = _("no due date")
+        if deadline.has_due_date and deadline.status.is_assigned:
+            due = deadline.due_text if content.is_on_paper else _("due {time}").format(time=deadline.due_text)
         self._subtitle.setText("  ·  ".join((deadline.status.course_title, due, format_grading(content))))
         self._notice.set_message(*resubmission_notice(details))
         text, tone = assignment_badge(details)
@@ -269,7 +278,7 @@ class AssignmentPage(Page):
         self._grade.setVisible(details.grade is not None)
         if details.grade is not None:
             self._grade.layout().addWidget(grade_card(details.grade, self.context, self.files))
-        if details.row.quiz is not None:
+        if details.row.quiz is not None or details.is_returned_on_paper:
             for widget in (
                 self.submit_panel,
                 self._versions,

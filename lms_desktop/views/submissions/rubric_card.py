@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment
 from lms_desktop.assessment.scaling import UNSCALED
-from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.grading.own_answers import load_own_answers
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.grading.regrade_requests import (
     Regrades,
+    RegradeSubject,
     RegradeThread,
+    describe_deadline,
+    list_subjects,
     load_regrades,
     request_regrade,
 )
@@ -22,7 +27,7 @@ from lms_desktop.client.grading.rubric_text import (
 )
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
 from lms_desktop.i18n import _
-from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext
@@ -46,7 +51,7 @@ async def load_rubric_cards(page: Page, details: AssignmentDetails) -> list[Card
         else []
     )
     if grade is not None and regrades != Regrades():
-        cards.append(_regrades_card(page, grade, regrades))
+        cards.append(_regrades_card(page, details.row, grade, regrades))
     return cards
 
 
@@ -97,27 +102,37 @@ def thread_card(thread: RegradeThread) -> Card:
     return card
 
 
-def _regrades_card(page: Page, grade: ReleasedGrade, regrades: Regrades) -> Card:
+def _regrades_card(page: Page, row: AssignmentRow, grade: ReleasedGrade, regrades: Regrades) -> Card:
     card = Card(label(_("Regrade requests"), "section"), *map(thread_card, regrades.threads))
-    if regrades.until is None or has_passed(regrades.until, now_ms()):
-        card.body.addWidget(label(_("Regrade requests are closed."), "muted", wrap=True))
+    until = regrades.open_until(grade.row.released or 0)
+    card.body.addWidget(label(describe_deadline(until, page.context.zone), "muted", wrap=True))
+    if until is None:
         return card
-    deadline = _("Open until {when}.").format(
-        when=format_datetime(regrades.until, page.context.zone, now_ms())
-    )
+
+    async def open_dialog() -> None:
+        questions = [answer.subject for answer in await load_own_answers(page.session, row)]
+        RegradeRequestDialog(page, page.context, grade, questions).open()
+
     request = button(
         _("Request regrade ..."),
         "grade.request_regrade",
-        on_click=lambda: RegradeRequestDialog(page, page.context, grade).open(),
+        on_click=lambda: page.tasks.start(open_dialog(), key="regrade"),
     )
-    card.body.addLayout(vbox(label(deadline, "muted", wrap=True), hbox(request, None)))
+    card.body.addLayout(hbox(request, None))
     return card
 
 
 class RegradeRequestDialog(Dialog):
-    """Lets a student choose a criterion and explain why it should be reviewed."""
+    """Lets a student choose a criterion or one of a quiz's `questions`, and say why it should be reviewed."""
 
-    def __init__(self, parent: QWidget, context: PageContext, grade: ReleasedGrade) -> None:
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        grade: ReleasedGrade,
+        questions: Sequence[RegradeSubject] = (),
+        selected: RegradeSubject | None = None,
+    ) -> None:
         super().__init__(
             parent,
             "regrade_request",
@@ -128,21 +143,26 @@ class RegradeRequestDialog(Dialog):
         )
         self._session = context.session
         self._row = grade.row
-        self._criteria = (*(grade.content.rubric.rubric.criteria if grade.content.rubric else ()), None)
-        self._criterion = DropDown("regrade_request.criterion", _("Criterion"))
-        self._criterion.addItems([choice.title if choice else _("Whole grade") for choice in self._criteria])
+        self._subjects = list_subjects(grade.content, questions)
+        caption = _("Question") if questions else _("Criterion")
+        self._subject = DropDown("regrade_request.criterion", caption)
+        self._subject.elide_to(30)
+        self._subject.addItems([subject.label for subject in self._subjects])
+        if selected is not None:
+            self._subject.setCurrentIndex(self._subjects.index(selected))
         self._text = text_edit("regrade_request.text", _("Reason"), "", 120)
         hint = _("Say what you think was missed. Your grade can go up or down.")
-        self.add(form_field(_("Criterion"), self._criterion), form_field(_("Reason"), self._text, hint))
+        self.add(form_field(caption, self._subject), form_field(_("Reason"), self._text, hint))
         self.on_submit = self._send
-        FormAutosave(self, context, str(grade.row.assignment))
+        key = str(grade.row.assignment) if selected is None else f"{grade.row.assignment}.{selected.question}"
+        FormAutosave(self, context, key)
 
     async def _send(self) -> None:
         sent = await request_regrade(
             self._session,
             course=self._row.course,
             assignment=self._row.assignment,
-            criterion=self._criteria[self._criterion.currentIndex()],
+            subject=self._subjects[self._subject.currentIndex()],
             text=self._text.toPlainText(),
         )
         if sent.is_pending:

@@ -9,7 +9,7 @@ from lms_desktop.client.courses.file_requirements import format_hints, format_re
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.formatting import format_due, format_exact_time
+from lms_desktop.client.formatting import format_datetime, format_due, format_exact_time
 from lms_desktop.client.grading.points import format_grading
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.session import Session, rejection_error
@@ -54,6 +54,8 @@ from lms_desktop.web.screen_cache import storable_badges
 from lms_desktop.web.screens.due import format_notice_count
 from lms_desktop.web.screens.files import FilesAddress, Origin, list_files, list_or_preview
 from lms_desktop.web.screens.grades import grade_card, rubric_card
+from lms_desktop.web.screens.regrades import requests_part
+from lms_desktop.web.screens.scripts import summary_part
 from lms_desktop.web.screens.selection import required_pdf_name
 from lms_desktop.wire import encode
 
@@ -72,7 +74,8 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
     is_quiz = details.row.quiz is not None
     scores = _scores(details, rubric)
     task = [storable(_instructions(details)), None if grade else storable(scores)]
-    result = [grade_card(grade, session.zone), scores] if grade else []
+    script = summary_part(details.row)
+    result = [grade_card(grade, session.zone), scores, script, requests_part(grade)] if grade else [script]
     notices = await _list_notices(session, details, rejected)
     work = (
         storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
@@ -107,7 +110,7 @@ def _topic_screen(
         bool(grade)
         and not shows_grade
         and link_button(_("View grade"), link("grade", assignment), kind="corner"),
-        (grade_card(grade, zone), scores) if grade and shows_grade else None,
+        (grade_card(grade, zone), scores, requests_part(grade)) if grade and shows_grade else None,
         storable(_instructions(details)),
         None if grade else storable(scores),
         (banner(*notice) for notice in notices),
@@ -168,6 +171,8 @@ async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
 def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Element:
     deadline = details.deadline
     due = format_due(deadline.status.due, deadline.zone, deadline.now) if deadline.status.is_assigned else ""
+    if deadline.status.is_on_paper and deadline.status.is_assigned and deadline.has_due_date:
+        due = format_datetime(deadline.status.due, deadline.zone, deadline.now)
     badges = [(_("Submitted"), "success") if details.pending else labels.assignment_badge(details)]
     if is_copy:
         badges = storable_badges(deadline.status, badges)

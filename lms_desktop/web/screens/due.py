@@ -13,6 +13,8 @@ from lms_desktop.client.formatting import (
     format_full_date,
     now_ms,
 )
+from lms_desktop.client.grading.regrade_requests import list_recent_replies
+from lms_desktop.client.paper.own_scripts import describe_return, list_new_scripts
 from lms_desktop.client.report_cards.own_cards import list_new_cards
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
@@ -72,12 +74,13 @@ async def show(app: App) -> Element:
         list_recent_announcements(session),
         session.query(list_unread_replies, student),
     )
-    cards, outstanding, with_grades, topic_replies, quizzes = await asyncio.gather(
+    cards, outstanding, with_grades, topic_replies, quizzes, returned = await asyncio.gather(
         list_new_cards(session),
         session.query(list_outstanding_assignments, student, now, accommodations),
         session.query(list_graded_assignments, student, accommodations),
         session.query(list_unread_topic_replies, student),
         _list_quizzes(session, {entry.course for entry in courses if not entry.archived}),
+        _list_returned(session),
     )
     colours = {entry.course: course_class(entry.course, entry.content.colour) for entry in courses}
 
@@ -110,7 +113,7 @@ async def show(app: App) -> Element:
     graded = [
         entry(status, "", "grades", pill(_("New grade"), "accent"), route="grade")
         for status in with_grades
-        if status.has_unread_grade
+        if status.has_unread_grade and status.assignment not in returned
     ]
     unread = announcement_rows(session, (item for item in recent if item.new))
     ready = [row(_("Your report card is ready"), "", link("report-card", new.slot), "file") for new in cards]
@@ -118,6 +121,7 @@ async def show(app: App) -> Element:
         *ready,
         *map(unread_row, replies[:MAX_NEW_MESSAGES]),
         *unread_rows(topic_replies)[:MAX_NEW_MESSAGES],
+        *list(returned.values())[:MAX_NEW_GRADES],
         *graded[:MAX_NEW_GRADES],
         *unread,
     ]
@@ -176,6 +180,19 @@ async def list_received(session: Session) -> set[int | None]:
     items = [item for item in await session.pending() if item.kind == Submission.KIND]
     waiting = [item for item in items if not item.state.is_settled]
     return set(await asyncio.gather(*(get_outbox_assignment(session, item) for item in waiting)))
+
+
+async def _list_returned(session: Session) -> dict[int, Element]:
+    """Return an entry for each assignment that has a new script, or a recent reply to a regrade request."""
+    scripts, replies = await asyncio.gather(list_new_scripts(session), list_recent_replies(session))
+    entries = {}
+    for reply in replies:
+        title = _("Your regrade request was answered: “{title}”").format(title=reply.title)
+        entries[reply.assignment] = row(title, reply.course_title, link("grade", reply.assignment), "grades")
+    for script in scripts:
+        href = link("grade", script.assignment)
+        entries[script.assignment] = row(describe_return(script), script.course_title, href, "grades")
+    return entries
 
 
 async def _list_quizzes(session: Session, courses: set[int]) -> set[int]:

@@ -232,7 +232,7 @@ async def preview(app: App, *, files: str, index: str, position: str, progress: 
         source |= {
             "type": "application/pdf" if kind is FileType.PDF else IMAGE_TYPE,
             "label": _("Page {page}") if kind is FileType.PDF else file.name,
-            "marks": [(mark.page, _draw(number, mark)) for number, mark in marks],
+            "marks": [(mark.page, draw_annotation(number, mark)) for number, mark in marks],
         }
         return h("div.pages", file=source)
     if (text := decode_text(data)) is None:
@@ -262,7 +262,7 @@ def _lines(text: str, marks: Marks) -> Element:
     return card("", h("ol.lines", shown), is_cut and rich_text.truncation_notice())
 
 
-def _draw(number: int, mark: Annotation) -> Element:
+def draw_annotation(number: int, mark: Annotation) -> Element:
     """Draw an annotation in its own units, as `documents.annotation_shapes` does."""
     points = mark.points
     shape = None

@@ -36,7 +36,9 @@ from lms_desktop.web.screens import (
     files,
     grades,
     messages,
+    regrades,
     report_cards,
+    scripts,
     tutor,
 )
 
@@ -47,6 +49,7 @@ TO_DO_MAX_AGE_S: Final = 60
 ASSIGNMENT_MAX_AGE_S: Final = 3_600
 
 _TOPIC_ROUTES: Final = ("posts", "own-posts", "post")
+_RETURNED_ROUTES: Final = ("script", "answers", "answer", "regrade")
 _TABS: Final = (
     (N_("To do"), "today", ("", "announcements", "announcement")),
     (
@@ -54,7 +57,7 @@ _TABS: Final = (
         "book",
         ("courses", "course", "item", "material", "assignment", "version", "file", *_TOPIC_ROUTES),
     ),
-    (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card")),
+    (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card", *_RETURNED_ROUTES)),
     (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message")),
     (N_("Tutor"), "tutor", ("tutor", "conversations")),
     (N_("Account"), "person", ("device",)),
@@ -244,6 +247,10 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "assignment": assignment.show,
     "grade": assignment.show_grade,
     "version": assignment.show_version,
+    "script": scripts.show,
+    "answers": scripts.show_answers,
+    "answer": scripts.show_answer,
+    "regrade": regrades.show_form,
     "posts": discussions.show_page,
     "own-posts": discussions.show_own,
     "post": discussions.show_post,

@@ -72,9 +72,10 @@ async def grade_everyone(room: Classroom) -> None:
 async def request_and_reply(room: Classroom) -> None:
     until = await room.instructor.now_ms() + DAY_MS
     await regrade_requests.allow_regrade_requests(room.instructor, assignment=room.assignment, until=until)
-    await regrade_requests.request_regrade(room.students[0], criterion=STYLE, text="Why?", **key(room))
+    style = regrade_requests.RegradeSubject(STYLE.title, STYLE.id)
+    await regrade_requests.request_regrade(room.students[0], subject=style, text="Why?", **key(room))
     with pytest.raises(InvalidInputError, match="already requested"):
-        await regrade_requests.request_regrade(room.students[0], criterion=STYLE, text="Well?", **key(room))
+        await regrade_requests.request_regrade(room.students[0], subject=style, text="Well?", **key(room))
     (thread,) = (await regrade_requests.load_regrades(room.instructor, **key(room))).threads
     await regrade_requests.reply_to_request(room.instructor, thread, "Page 2.")
 

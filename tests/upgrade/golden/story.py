@@ -308,9 +308,7 @@ class Story:
         await seed_gradebook(staff, here, [mia.person.number, self.yusuf.person.number])
         await grade_sample(staff, here, essay, mia.person.number)
         await student_assignment.mark_grade_seen(mia, assignment=essay)
-        await regrade_requests.request_regrade(
-            mia, course=here, assignment=essay, criterion=None, text="Why?"
-        )
+        await regrade_requests.request_regrade(mia, course=here, assignment=essay, text="Why?")
         grading_list = await grades.load_grading_list(staff, assignment=essay)
         await regrade_requests.reply_to_request(staff, grading_list.regrades.threads[0], "See my notes.")
         hers, his, _ = grading_list.rows
@@ -487,6 +485,14 @@ class Story:
         await scorer.score()
         preview = await grades.preview_release(staff, assignment=quiz.assignment)
         await grades.release_grades(staff, preview=preview)
+        await regrade_requests.allow_regrade_requests(staff, assignment=quiz.assignment, until=None, days=3)
+        await regrade_requests.request_regrade(
+            self.mia,
+            course=self.course,
+            assignment=quiz.assignment,
+            text="See the back.",
+            subject=regrade_requests.RegradeSubject("Question 2", question=1),
+        )
 
     async def _take_random_quiz(self) -> None:
         """Mia answers every question that she draws, so any other draw would lose points."""

@@ -167,7 +167,7 @@ def test_a_regrade_request_is_answered_and_hidden_names_are_qualified(paper: Pap
     actor.run(release_all(room.instructor, room.assignment))
     until = actor.run(room.instructor.now_ms()) + DAY_MS
     actor.run(allow_regrade_requests(room.instructor, assignment=room.assignment, until=until))
-    actor.run(request_regrade(room.students[0], **scope, criterion=None, text="See the back"))
+    actor.run(request_regrade(room.students[0], **scope, text="See the back"))
     actor.wait_for_text("See the back")
     actor.type("grading.points", "14")
     actor.press("grading.reply")

@@ -11,19 +11,25 @@ from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
 from lms_desktop.assessment.prompts import ResponseFile
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.grading.own_answers import OwnAnswer, load_own_answers
+from lms_desktop.client.grading.own_grades import format_released_grade
 from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.regrade_requests import RegradeSubject, load_regrades
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import ReviewedAttempt, load_own_review
 from lms_desktop.client.quizzes.submitting import read_response_file
+from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.client.tutor.practice import describe_response
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.school.submissions.submissions import SubmissionRow
+from lms_desktop.views.quizzes.attempts.paper_answers import answer_card
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.chat_state import TutorChat
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.rubric_card import RegradeRequestDialog
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, clear_layout, hbox, label, vbox
@@ -97,7 +103,7 @@ def _preview_upload(page: Page, submission: SubmissionRow | None, file: Response
 
 
 class QuizReviewPage(Page):
-    """A student's counted attempt, once its grade is released, or their latest practice attempt."""
+    """A student's counted attempt or script, once its grade is released, or their latest practice attempt."""
 
     reload_on = Changes.GRADES | Changes.ASSIGNMENTS
 
@@ -105,6 +111,7 @@ class QuizReviewPage(Page):
         super().__init__(context)
         self._assignment = self.assignment_id = route.key
         self._shown: tuple[ReviewedAttempt, Assignment] | None = None
+        self._shown_on_paper: tuple[list[OwnAnswer], ReleasedGrade | None] | None = None
         self._title = label("", "title", wrap=True)
         self._summary = label("", "muted", wrap=True)
         self._cards = vbox(gap=12)
@@ -113,6 +120,9 @@ class QuizReviewPage(Page):
     async def load(self) -> None:
         quiz = await load_quiz(self.session, self._assignment)
         self.course_id = quiz.course
+        if quiz.is_on_paper:
+            await self._load_on_paper(quiz)
+            return
         attempt = await load_own_review(self.session, quiz)
         content = (await get_assignment(self.session, self._assignment)).content
         if (attempt, content) == self._shown:
@@ -141,3 +151,49 @@ class QuizReviewPage(Page):
             self._cards.addWidget(card)
             await asyncio.sleep(0)  # a long quiz must not freeze the window
         self._shown = attempt, content
+
+    async def _load_on_paper(self, quiz: QuizRow) -> None:
+        details = await load_assignment_details(self.session, assignment=quiz.assignment)
+        answers = await load_own_answers(self.session, details.row)
+        regrades = await load_regrades(self.session, course=quiz.course, assignment=quiz.assignment)
+        grade = details.grade
+        self._title.setText(quiz.title)
+        self._summary.setText(
+            format_released_grade(grade) if grade and answers else _("Your results are not available yet.")
+        )
+        contestable = grade if grade and regrades.open_until(grade.row.released or 0) else None
+        if (answers, contestable) == self._shown_on_paper:
+            return
+        self._shown_on_paper = None
+        clear_layout(self._cards)
+        questions = [answer.subject for answer in answers]
+        for answer in answers:
+            self._cards.addWidget(answer_card(answer, *self._actions(quiz, answer, contestable, questions)))
+            await asyncio.sleep(0)
+        self._shown_on_paper = answers, contestable
+
+    def _actions(
+        self,
+        quiz: QuizRow,
+        answer: OwnAnswer,
+        contestable: ReleasedGrade | None,
+        questions: Sequence[RegradeSubject],
+    ) -> Iterator[QPushButton]:
+        scored = answer.scored
+        if answer.place is not None:
+            route = Route("script", quiz.assignment, quiz.title, scored.prompt.item)
+            yield button(
+                _("Show on script"),
+                f"quiz_review.place.{answer.number}",
+                icon_name="file",
+                on_click=lambda: self.context.navigate(route),
+            )
+        if contestable is not None:
+            dialog = partial(RegradeRequestDialog, self, self.context, contestable, questions, answer.subject)
+            yield button(
+                _("Request regrade ..."),
+                f"quiz_review.regrade.{answer.number}",
+                on_click=lambda: dialog().open(),
+            )
+        if scored.origin and scored.origin.is_known and not scored.result.is_withdrawn:
+            yield explain_button(f"quiz_review.explain.{answer.number}", self.context, quiz, scored)

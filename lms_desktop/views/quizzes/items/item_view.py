@@ -11,7 +11,7 @@ from lms_desktop.assessment.items import ItemReview, option_text
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.points import describe_credit
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned
 from lms_desktop.views.quizzes.items.item_text import ItemText
@@ -101,20 +101,7 @@ class ItemView(QWidget):
     def _result(self, review: ItemReview) -> tuple[str, str]:
         if review.credit is None and review.solution:
             return _("Not marked: this answer cannot be checked automatically."), "accent"
-        if review.credit is None:
-            return _("This question is graded by an instructor."), "accent"
-        if review.credit == FULL_CREDIT:
-            text = _("Correct: {points} / {possible}")
-            tone = "success"
-        elif review.credit > 0:
-            text = _("Partly correct: {points} / {possible}")
-            tone = "warning"
-        else:
-            text = _("Incorrect: {points} / {possible}")
-            tone = "danger"
-        return text.format(
-            points=format_points(review.points), possible=format_points(self.prompt.points)
-        ), tone
+        return describe_credit(review, self.prompt.points)
 
     def _solution(self, review: ItemReview) -> str:
         """Return Markdown with the correct answer of each field that lost points."""

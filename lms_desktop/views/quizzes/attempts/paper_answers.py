@@ -1,0 +1,31 @@
+"""The card on which a student reviews one question of a quiz on paper."""
+
+from PySide6.QtWidgets import QPushButton
+
+from lms_desktop.client.grading.own_answers import OwnAnswer
+from lms_desktop.i18n import _
+from lms_desktop.views.quizzes.items.answer_widget import captioned
+from lms_desktop.views.quizzes.items.item_text import ItemText
+from lms_desktop.views.widgets.common import Banner, Card, hbox, label
+
+
+def answer_card(answer: OwnAnswer, *actions: QPushButton) -> Card:
+    """Build a card with the question as it was printed, what was read, and the result."""
+    name = f"quiz_review.{answer.number}"
+    result = answer.scored.result
+    options = "".join(captioned(letter, text) for letter, text in answer.options)
+    card = Card(label(answer.heading, "strong"), ItemText(f"{name}.text", answer.text), gap=8)
+    if options:
+        card.body.addWidget(ItemText(f"{name}.options", options))
+    for reading in answer.readings:
+        card.body.addWidget(label(reading, "strong", wrap=True, selectable=True))
+    card.body.addWidget(Banner(*answer.verdict))
+    for solution in answer.solutions:
+        card.body.addWidget(label(solution, wrap=True, selectable=True))
+    if result.review.feedback:
+        card.body.addWidget(ItemText(f"{name}.feedback", result.review.feedback, result.review.images))
+    if result.comment:
+        card.body.addWidget(label(_("Instructor's comment"), "strong"))
+        card.body.addWidget(label(result.comment, wrap=True, selectable=True))
+    card.body.addLayout(hbox(*actions, None))
+    return card

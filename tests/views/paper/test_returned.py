@@ -1,0 +1,127 @@
+"""What a student sees of a returned test on paper, in real windows."""
+
+from pathlib import Path
+
+import pypdf
+from msgspec.structs import replace
+
+from lms_desktop.client.courses import course
+from lms_desktop.client.grading.grades import preview_release
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.inbox import load_inbox
+from lms_desktop.client.paper.scripts import set_absent
+from lms_desktop.client.records import release_with_grades
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
+from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import sign_in
+from tests.support.returned_scripts import (
+    COMMENT,
+    add_paper_assignment,
+    pin_comment,
+    release_grade,
+    return_quiz,
+    wait_for_sync,
+)
+from tests.support.scripts import give_script
+from tests.views.actor import Actor
+from tests.views.coursework.test_reading import shown
+from tests.views.paper.test_on_paper import create_class
+from tests.views.submissions.test_typed_answers import reset_passphrase
+
+
+def inbox(student: Actor) -> list[str]:
+    student.run(wait_for_sync(student.window.session))
+    return [
+        item.title for item in student.run(load_inbox(student.window.session)) if "Map test" in item.title
+    ]
+
+
+def test_a_script_is_announced_shown_saved_and_corrected(open_app, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    mia = open_app("A").sign_in("mia")
+    staff = omar.window.session
+    student = mia.window.session.person.number
+    home = create_class(omar, student)
+    work = omar.run(add_paper_assignment(staff, home))
+    scope = {"course": home, "assignment": work}
+    omar.run(set_absent(staff, **scope, student=student, is_absent=True))
+    before = shown(mia, Route("assignment", work))
+    assert not [word for word in ("script", "absent", "submit", "due", "regrade") if word in before]
+    omar.run(release_grade(staff, work, student, 0))
+    mia.wait_for_text("You were marked absent")
+
+    mia.window.shell.navigate(Route("grades"))
+    script = omar.run(give_script(staff, **scope, student=student))
+    omar.run(pin_comment(staff, script.pages[1], (900, 900), **scope, student=student))
+    omar.run(release_with_grades(staff, **scope, students=[student]))
+    omar.run(wait_for_sync(staff))
+    assert inbox(mia) == ["Your script was returned: “Map test”"]
+    after = shown(mia, Route("assignment", work))
+    assert not [word for word in ("absent", "submi", "receipt", "attempt") if word in after]
+    mia.press("script.view")
+    mia.wait_until(lambda: mia.page.is_loaded)
+    assert [(pin.page, pin.text) for pin in mia.page.script.annotated.annotations] == [(1, COMMENT)]
+    assert inbox(mia) == []
+    mia.choose_menu_item("script.more", "script.export")
+    mia.choose_file(saved := tmp_path / "script.pdf")
+    mia.wait_until(saved.exists)
+    assert COMMENT in " ".join(pypdf.PdfReader(saved).pages[1].extract_text().split())
+
+    mia.window.shell.navigate(Route("grades"))
+    first = script.pages[0]
+    damaged = replace(first, image=replace(first.image, key=bytes(32)))
+    omar.run(give_script(staff, **scope, student=student, pages=[damaged, script.pages[1]]))
+    omar.run(release_with_grades(staff, **scope, students=[student]))
+    omar.run(wait_for_sync(staff))
+    assert inbox(mia) == ["Your script was updated: “Map test”"]
+    mia.window.shell.navigate(Route("script", work))
+    assert mia.find("page.retry").isVisible()
+
+
+def test_a_student_finds_a_misread_answer_and_contests_it(open_app) -> None:
+    omar = open_app("A").sign_in("omar")
+    mia = open_app("A").sign_in("mia")
+    student = mia.window.session.person.number
+    quiz = omar.run(return_quiz(omar.window.session, create_class(omar, student), student))
+    assert "attempt" not in shown(mia, Route("assignment", quiz.assignment))
+    mia.press("script.answers")
+    mia.wait_for_text("Read as: B (checked by your instructor)")
+    assert "Attempt" not in mia.visible_text(mia.page)
+    mia.press("quiz_review.regrade.2")
+    mia.type("regrade_request.text", "I marked A.")
+    mia.press("regrade_request.ok")
+    mia.wait_until_closed("regrade_request")
+    mia.press("quiz_review.place.4")
+    canvas = mia.page.script.file.reader.view
+    mia.wait_until(lambda: canvas.highlights)
+    assert list(canvas.highlights) == [(50, 260, 300, 50)]
+    assert canvas.viewport().rect().contains(canvas.viewport_highlights()[0].toRect())
+
+    omar.window.shell.navigate(Route("grading", quiz.assignment, "", student))
+    omar.wait_for_text("Question 2 (Sound travels in a vacuum.): I marked A.")
+    preview = omar.run(preview_release(omar.window.session, assignment=quiz.assignment))
+    ReleaseDialog(omar.page, omar.page.context, preview, set(), lambda: None).open()
+    omar.wait_for_text("Students can request a regrade for 7 days.")
+    omar.press("release.cancel")
+    omar.choose_menu_item("grading.more", "grading.more.regrades")
+    assert (omar.find("regrades.by_release").isChecked(), omar.find("regrades.days").value()) == (True, 7)
+    omar.press("regrades.allowed")
+    omar.press("regrades.ok")
+    mia.window.shell.navigate(Route("assignment", quiz.assignment))
+    mia.wait_for_text("Regrade requests are closed")
+
+
+def test_a_script_that_awaits_new_keys_is_reported_and_then_shown(open_app) -> None:
+    zofia = open_app("A")
+    staff = zofia.run(sign_in(zofia.school, "omar"))
+    student = zofia.run(sign_in(zofia.school, "zofia")).person.number
+    home = zofia.run(course.create_course(staff, Course("Space", "S", ""))).record_id
+    zofia.run(course.enrol(staff, course=home, students=[student]))
+    quiz = zofia.run(return_quiz(staff, home, student))
+    reset_passphrase(zofia)
+    locked = shown(zofia.sign_in("zofia"), Route("assignment", quiz.assignment))
+    assert ("your script" in locked, "view script" in locked) == (True, False)
+    zofia.run(Rewrapper(staff).run())
+    zofia.press("script.view")
+    zofia.wait_until(lambda: zofia.page.script.annotated.annotations)
