@@ -71,7 +71,9 @@ async def test_a_damaged_page_is_reported_and_keeps_its_place_in_the_split(
 @pytest.mark.slow
 @async_test
 async def test_a_thousand_pages_add_little_to_the_log(room: PaperRoom, tmp_path: Path) -> None:
-    scan = write_pdf(tmp_path / "scan.pdf", 1_000)
+    scan = tmp_path / "scan.pdf"
+    blank = Image.new("L", (60, 85), "white")
+    blank.save(scan, "PDF", save_all=True, append_images=999 * [blank])
     before = (await room.teacher.status()).applied
     assert (await import_pairs(room, scan)).added == 1_000
     assert len((await room.pile()).stacks) == 500
