@@ -235,7 +235,8 @@ class GradingPage(Page):
             self._files_pane.hide()
 
     def _focus_score(self) -> None:
-        (self.quiz or self.form).focus_score()
+        is_quiz_shown = self.quiz is not None and self.quiz.isVisibleTo(self)
+        (self.quiz if is_quiz_shown else self.form).focus_score()
 
     def _connect_form(self) -> None:
         self._returner = FileReturner(

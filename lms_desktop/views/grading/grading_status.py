@@ -88,6 +88,8 @@ def release_badge(student: GradingRow) -> Badge:
     """Return whether the student can see their grade."""
     if student.released is None:
         return (_("Draft"), "warning") if student.latest_grade else (_("Not graded"), "")
+    if student.is_script_changed_since_release:
+        return _("Script changed"), "warning"
     if student.has_unreleased_changes:
         return _("Changed since release"), "warning"
     return _("Released") if student.seen_at is None else _("Released, viewed"), "success"

@@ -6,27 +6,34 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.assessment.paper.layout import PageCode
+from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.annotation_store import AnnotationStore
+from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.script_download import download_scripts
 from lms_desktop.client.grading.script_release import ScriptRelease, release_scripts
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.documents import open_script
 from lms_desktop.client.people import people
+from lms_desktop.client.records import load_records
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.school.grading.annotations import AnnotationBatch
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.people.people import list_people
+from lms_desktop.school.people.people import list_accounts, list_people
 from tests.documents.test_annotated_export import page_texts
+from tests.e2e.courses.test_groups import add_assistant, save_group
 from tests.e2e.grading.test_staff_laptop import activate, is_ready
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import add_laptop
 from tests.e2e.paper.room import PaperRoom
 from tests.support import script_grading
 from tests.support.async_tests import async_test
+from tests.support.orphans import abandoned_history, session_at
 from tests.support.piles import RUN, read_as
 from tests.support.polling import eventually
 from tests.support.scripts import give_script
@@ -183,6 +190,52 @@ async def test_a_student_without_keys_gets_their_script_once_they_sign_in(room: 
     classroom.students.append(await classroom.school.first_sign_in(classroom.school.nodes[0], invitation))
     await room.release()
     assert await room.visible(2) == ([page.id for page in script.pages], ["Welcome"])
+
+
+@async_test
+async def test_an_assistants_release_follows_a_key_reset_and_is_erased(room: GradingRoom) -> None:
+    classroom = room.classroom
+    admin = classroom.admin
+    instructor = room.teacher
+    tom = await add_assistant(classroom)
+    await save_group(classroom, instructor, classroom.students[:1], [tom])
+    _pile, (first, second, *_others) = await room.confirm_both()
+    await room.grade(student=room.yusuf)
+    room.teacher = tom
+    await room.annotate(first, "Neat")
+    await room.grade()
+    await room.release()
+    assert await room.visible(1) == (None, [])
+
+    (account,) = [row for row in await admin.query(list_accounts) if row.person == room.mia]
+    invitation = await people.reinvite(admin, person=account)
+    classroom.students[0] = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+    room.teacher = instructor
+    await Rewrapper(instructor).run()
+    await room.annotate(second, "Clear")
+    assert await room.visible() == ([first, second], ["Clear", "Neat"])
+    assert not (await room.row()).is_script_changed
+
+    content = await erasure.find_personal_content(admin, person=room.mia)
+    await erasure.erase(admin, entries=content.own, reason="Asked", person=room.mia)
+    assert await load_records(instructor, AnnotationBatch, course=room.course) == []
+
+
+@pytest.mark.slow
+@async_test
+async def test_a_release_lost_in_a_disaster_recovery_is_restored(room: GradingRoom) -> None:
+    school = room.classroom.school
+    _pile, (first, second, *_others) = await room.confirm_both()
+    async with abandoned_history(room.classroom):
+        await room.annotate(first, "Neat")
+        await room.grade()
+        await room.release()
+    staff = room.teacher = await session_at(school, school.nodes[0], "omar")
+    await eventually(lambda: lost_changes.count_lost_changes(staff))
+    assert await restorer.restore_changes(staff, (await lost_changes.load_lost_changes(staff)).own) == {}
+    room.classroom.students[0] = await session_at(school, school.nodes[0], "mia")
+    assert await room.visible() == ([first, second], ["Neat"])
+    assert not (await room.row()).is_script_changed
 
 
 @async_test

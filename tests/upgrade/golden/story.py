@@ -103,6 +103,7 @@ from tests.support.practice import practise, publish_practice, skill_question
 from tests.support.quiz_items import GUIDED, ITEMS, sample_quiz
 from tests.support.quiz_scripts import decide, give_points, publish_on_paper, scan_script
 from tests.support.report_cards import add_tutor_group, issue_all, release_all
+from tests.support.script_grading import annotate
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.support.small_school.rubric import grade_sample
@@ -478,7 +479,10 @@ class Story:
         staff = self.staff
         student = self.mia.person.number
         quiz = await publish_on_paper(staff, self.course, sample_quiz("single_choice", "essay"))
-        await scan_script(staff, quiz, student, {"single_choice": "Venus"}, unclear=["single_choice"])
+        script = await scan_script(
+            staff, quiz, student, {"single_choice": "Venus"}, unclear=["single_choice"]
+        )
+        await annotate(staff, quiz.assignment, student, script.pages[0].id, "Fill one bubble only.")
         scorer = QuizScorer(staff, quiz.assignment)
         await decide(scorer, student, "single_choice", "Mercury")
         await give_points(scorer, student, "essay", 150)
