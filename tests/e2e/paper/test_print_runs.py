@@ -1,10 +1,13 @@
 """Preparing and storing the print runs of a quiz."""
 
+import asyncio
 import re
+from pathlib import Path
 
 import pypdfium2
 from msgspec.structs import replace
 
+from lms_desktop.assessment.paper.layout import BubbleGroup, PageCode
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.extensions import set_exemption
@@ -17,6 +20,11 @@ from lms_desktop.client.coursework.printing import (
     store_run,
 )
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
+from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.paper.arranging import confirm_scripts
+from lms_desktop.client.paper.importing import import_scans
+from lms_desktop.client.paper.pile import load_pile
 from lms_desktop.client.paper.print_runs import load_layout
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
@@ -26,9 +34,13 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.paper.printing import PrintOptions
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.paper.print_runs import SPARE
+from tests.e2e.courses.test_groups import add_assistant, save_group
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
+from tests.support.paper import Mark, scanner_pdf, write_copies
 from tests.support.paper_quizzes import KINDS, PLAN_ID, find_test, publish_test
+
+CORRECT = ("Mercury", "bat", "whale")
 
 
 def text_of(pdf: bytes) -> str:
@@ -98,3 +110,44 @@ async def test_answer_sheets_of_one_version_fit_one_question_paper(classroom: Cl
     assert version_of((await prepare_sheets(teacher, shorter.record)).printed.copies) != version_of(
         first.copies
     )
+
+
+async def sit_and_scan(teacher: Session, run: PreparedRun, assignment: int, path: Path) -> list[int | None]:
+    """Answer every question of a run correctly, confirm its scripts and return the draft grades."""
+    assert run.source.questions is not None
+    prompts = run.source.questions.content.prompts
+
+    def choose(_code: PageCode, group: BubbleGroup) -> list[int]:
+        texts = prompts[group.item].fields[group.field].options
+        return [position for position, option in enumerate(group.options) if texts[option] in CORRECT]
+
+    pages = write_copies(run.printed.copies, run.printed.layout, 1, choose=choose, habit=Mark.FILLED)
+    await asyncio.to_thread(path.write_bytes, scanner_pdf([page.image for page in pages]))
+    course = run.source.row.course
+    await import_scans(teacher, [path], course=course, assignment=assignment)
+    await confirm_scripts(teacher, await load_pile(teacher, course=course, assignment=assignment))
+    await QuizScorer(teacher, assignment).score()
+    rows = (await load_grading_list(teacher, assignment=assignment, students=run.students)).rows
+    return [row.saved_grade.points if row.saved_grade else None for row in rows]
+
+
+@async_test
+async def test_only_copies_of_the_current_questions_are_scored(classroom: Classroom, tmp_path: Path) -> None:
+    teacher = classroom.instructor
+    mia, yusuf = classroom.students
+    work = await publish_test(teacher, classroom.course, kinds=KINDS[:2])
+    source = await load_print_source(teacher, work.record)
+    old = await prepare_run(source, PrintChoices([yusuf.person.number], 0, PrintOptions()))
+    await store_run(teacher, old)
+    draft = await unpublish_quiz(teacher, work)
+    quiz = await publish_quiz_draft(ItemBank(teacher, work.course), PLAN_ID, draft)
+
+    assistant = await add_assistant(classroom)
+    await save_group(classroom, teacher, [mia], [assistant])
+    source = await load_print_source(assistant, quiz)
+    assert source.expected == (mia.person.number,)
+    new = await prepare_run(source, PrintChoices(source.expected, 0, PrintOptions(answer_sheet=True)))
+    await store_run(assistant, new)
+
+    assert await sit_and_scan(teacher, new, quiz, tmp_path / "new.pdf") == [400]
+    assert await sit_and_scan(teacher, old, quiz, tmp_path / "old.pdf") == [None]
