@@ -73,6 +73,7 @@ from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
 from tests.screens.item_bank import item_bank_screens
 from tests.screens.materials import material_screens
+from tests.screens.paper_scoring import paper_scoring_screens
 from tests.screens.programming import programming_screens
 from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.report_cards import report_card_screens
@@ -538,6 +539,7 @@ async def capture_all(
                 camera = Camera(folder / scheme, wanted, size)
                 await quiz_result_screens(camera, school)
                 await returned_script_screens(camera, school)
+                await paper_scoring_screens(camera, school)
                 await discussion_screens(camera, school)
                 await script_grading_screens(camera, school)
                 await report_card_screens(camera, school)

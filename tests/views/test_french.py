@@ -13,6 +13,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.tables import PADDING, Table
 from tests.screens.attempts import capture_attempt
 from tests.screens.item_bank import item_bank_screens
+from tests.screens.paper_scoring import paper_scoring_screens
 from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.workspace import workspace_screens
 from tests.views.accessibility import find_mnemonic_clashes
@@ -113,6 +114,7 @@ class FrenchInspector(Inspector):
 TOURS = {
     "exam": lambda camera, actor: capture_attempt(camera, actor.school),
     "quiz results": lambda camera, actor: quiz_result_screens(camera, actor.school),
+    "paper scoring": lambda camera, actor: paper_scoring_screens(camera, actor.school),
     "item bank": lambda camera, actor: item_bank_screens(camera, actor.window),
     "workspace and live class": lambda camera, actor: workspace_screens(
         camera, actor.school, actor.window, first_course(actor).row.course

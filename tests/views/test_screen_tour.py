@@ -144,6 +144,7 @@ async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> No
     await capture.capture_demo_launcher(inspector, school)
     await capture.capture_attempt(inspector, school)
     await capture.quiz_result_screens(inspector, school)
+    await capture.paper_scoring_screens(inspector, school)
     await capture.discussion_screens(inspector, school)
     await capture.report_card_screens(inspector, school)
 

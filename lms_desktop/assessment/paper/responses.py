@@ -53,6 +53,11 @@ class AnswerState(IntEnum):
     MISSING = 4
     """The script does not have its page."""
 
+    @property
+    def is_known(self) -> bool:
+        """Whether the field's value in the `Response` is the student's answer."""
+        return self in (AnswerState.READ, AnswerState.DECIDED)
+
 
 class AnswerOrigin(Record):
     """Where a response on paper came from.
@@ -68,7 +73,7 @@ class AnswerOrigin(Record):
     @property
     def is_known(self) -> bool:
         """Whether the response holds the whole answer. Otherwise only a grader can give it points."""
-        return all(state in (AnswerState.READ, AnswerState.DECIDED) for state in self.states)
+        return all(state.is_known for state in self.states)
 
 
 class BubbleDecision(Record):

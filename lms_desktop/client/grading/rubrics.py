@@ -30,6 +30,7 @@ from lms_desktop.client.grading.rubric_scores import (
     queued_rubric_name,
     rescore_grade,
 )
+from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.queued_edits import remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
@@ -149,6 +150,19 @@ async def save_criterion_scores(
             merged = set_score(merged, criterion, session.person.number, selection)
     grade = rescore_grade(grade, row.points, rubric, merged)
     return await save_grade_content(session, assignment=assignment, row=row, content=grade)
+
+
+async def are_names_hidden(session: Session, assignment: int) -> bool:
+    """Return whether the user grades an assignment without names on this computer."""
+    return await session.local_autosaves.load(f"hide-names/{assignment}", SavedText) is not None
+
+
+async def set_names_hidden(session: Session, assignment: int, *, is_hidden: bool) -> None:
+    """Change what `are_names_hidden` returns."""
+    if is_hidden:
+        await session.local_autosaves.save(f"hide-names/{assignment}", SavedText(""))
+    else:
+        await session.local_autosaves.delete(f"hide-names/{assignment}")
 
 
 def hide_names(grading_list: GradingList) -> GradingList:

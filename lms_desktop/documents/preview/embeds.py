@@ -21,6 +21,7 @@ from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
 from lms_desktop.documents.preview.messages import (
     BlockPages,
     BlockPagesRequest,
+    DecodeScanRequest,
     EmbedRequest,
     PreviewRequest,
     RenderedPage,
@@ -83,6 +84,15 @@ async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | No
 async def shrink_image_file(data: bytes) -> bytes | None:
     """Convert an image to a small PNG or JPEG file, or return None. Raises like `render_embed`."""
     result: bytes | None = await _request(ShrinkImageRequest(data), bytes | None)
+    return result
+
+
+async def render_scan(data: bytes, max_side: int) -> ImageOutput | None:
+    """Decode a scanned page's JPEG to at most `max_side` pixels each way, or return None.
+
+    Unlike `render_image_file`, it starts no subprocess per image. Raises like `render_embed`.
+    """
+    result: ImageOutput | None = await _request(DecodeScanRequest(data, max_side), ImageOutput | None)
     return result
 
 

@@ -10,7 +10,7 @@ from xml.etree import ElementTree
 from PIL import ExifTags, Image
 
 from lms_desktop.documents.images import FORMATS, count_image_pages, normalize_image
-from lms_desktop.documents.preview.content import is_svg
+from lms_desktop.documents.preview.content import ImageOutput, is_svg
 from lms_desktop.documents.preview.messages import (
     FindRequest,
     OpenRequest,
@@ -123,6 +123,16 @@ def shrink_image(data: bytes) -> bytes | None:
     except Exception:  # a malicious file can make a decoder raise anything
         return None
     return jpeg.getvalue()
+
+
+def decode_scan(data: bytes, max_side: int) -> ImageOutput | None:
+    """Return a JPEG's pixels, at most `max_side` each way, or None if it is unreadable."""
+    try:
+        image = open_image(data, ("JPEG",))
+        image.thumbnail((max_side, max_side))
+        return ImageOutput(image.convert("RGB").tobytes("raw", "BGRX"), image.width, image.height)
+    except Exception:  # a malicious file can make a decoder raise anything
+        return None
 
 
 def _open_svg(data: bytes) -> Image.Image:

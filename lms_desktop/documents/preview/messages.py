@@ -76,6 +76,13 @@ class ShrinkImageRequest(msgspec.Struct, tag=True):
     data: bytes
 
 
+class DecodeScanRequest(msgspec.Struct, tag=True):
+    """Decode a JPEG to at most `max_side` pixels each way. The response is `ImageOutput | None`."""
+
+    data: bytes
+    max_side: int
+
+
 class ExportRequest(msgspec.Struct, tag=True):
     """Export the file with an encoded list of `Annotation`. The response is a PDF, as `bytes`."""
 
@@ -107,6 +114,7 @@ PreviewRequest = (
     | ExtractRequest
     | EmbedRequest
     | ShrinkImageRequest
+    | DecodeScanRequest
     | ExportRequest
     | BlockPagesRequest
 )

@@ -14,6 +14,7 @@ from pypdfium2 import raw
 from lms_desktop.documents.preview.content import CodeBlock, Formula, FormulaImage, Markup
 from lms_desktop.documents.preview.messages import (
     BlockPagesRequest,
+    DecodeScanRequest,
     EmbedRequest,
     ExportRequest,
     OpenRequest,
@@ -63,6 +64,10 @@ def main(preload_suffix: str = "") -> int:
             from lms_desktop.documents.preview.image_render import shrink_image
 
             return shrink_image(request.data)
+        if isinstance(request, DecodeScanRequest):
+            from lms_desktop.documents.preview.image_render import decode_scan
+
+            return decode_scan(request.data, request.max_side)
         if isinstance(request, BlockPagesRequest):
             from lms_desktop.documents.preview.block_pages import render_blocks
 

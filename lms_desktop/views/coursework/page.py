@@ -258,6 +258,7 @@ class CourseworkPage(Page):
             self.results.stop()
             self.results.status.hide()
             self.results.kept_scores.hide()
+            self.results.unscored.hide()
             self.results.release.hide()
             self.results = None
             for tab in (Tab.ATTEMPTS, Tab.RESULTS):
@@ -267,11 +268,12 @@ class CourseworkPage(Page):
         self.submission_list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.submission_list.refresh()
         if work.is_quiz:
-            self.results = results = QuizResultTabs(self, work.record)
+            self.results = results = QuizResultTabs(self, work.record, is_on_paper=work.content.is_on_paper)
             self.tabs.fill(Tab.ATTEMPTS, results.students)
             self.tabs.fill(Tab.RESULTS, results.questions)
             self._heading.addWidget(results.status)
             self._notices.addWidget(results.kept_scores)
+            self._notices.addWidget(results.unscored)
             self._actions.addWidget(results.release)
             results.release.setVisible(not _is_practice(work))
             results.release.stackUnder(self._more)  # `tab_order` follows the order of children

@@ -50,6 +50,7 @@ from lms_desktop.views.grading.student_script import ScriptNotices, ScriptOpener
 from lms_desktop.views.grading.work_cache import MAX_PREFETCH_BYTES, PREFETCH_COUNT, SubmissionCache
 from lms_desktop.views.messages.new_message import NewMessageDialog
 from lms_desktop.views.quizzes.monitor.quiz_answers import QuizAnswersPane
+from lms_desktop.views.quizzes.monitor.script_answers import ScriptAnswersPane
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import StudentButton, open_student, student_link
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -198,7 +199,7 @@ class GradingPage(Page):
                 "grading.file", lambda: self.file.export_name, self.file.data, _("File actions"), exports
             )
         )
-        self.quiz: QuizAnswersPane | None = None
+        self.quiz: QuizAnswersPane | ScriptAnswersPane | None = None
         self.posts: StudentPostsPane | None = None
         self._paper_tabs: QTabWidget | None = None  # A quiz on paper has both answers and a script.
         self._scripts = ScriptOpener(self, self.annotated)
@@ -216,7 +217,8 @@ class GradingPage(Page):
 
     def _score_quiz(self, *, is_on_paper: bool) -> None:
         if self.quiz is None:
-            self.quiz = QuizAnswersPane(self, self._assignment, self._former)
+            pane = ScriptAnswersPane if is_on_paper else QuizAnswersPane
+            self.quiz = pane(self, self._assignment, self._former)
             if is_on_paper:
                 self._paper_tabs = named(QTabWidget(), "grading.paper_tabs", _("Answers and script"))
                 self._paper_tabs.addTab(self.quiz, _("Answers"))
@@ -499,10 +501,12 @@ class GradingPage(Page):
 
     async def _open(self, version: SubmissionRow | None) -> None:
         self._failed_version = None
-        if self.quiz is not None and self._row is not None:
-            if self._paper_tabs is None:
-                self._show_no_file("")
-                self._files_pane.hide()
+        if isinstance(self.quiz, ScriptAnswersPane) and self._row is not None:
+            await self.quiz.show_student(self._row)
+            return
+        if isinstance(self.quiz, QuizAnswersPane) and self._row is not None:
+            self._show_no_file("")
+            self._files_pane.hide()
             await self.quiz.show_submission(version, is_current=version == self._row.current_version)
             return
         if self.posts is not None and self._row is not None and self._grading_list is not None:

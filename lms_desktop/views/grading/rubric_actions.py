@@ -7,8 +7,7 @@ from functools import partial
 from PySide6.QtWidgets import QMenu
 
 from lms_desktop.client.grading.grades import GradingList
-from lms_desktop.client.grading.rubrics import hide_names
-from lms_desktop.client.local_autosaves import SavedText
+from lms_desktop.client.grading.rubrics import are_names_hidden, hide_names, set_names_hidden
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grading.grading_form import GradingForm
@@ -27,7 +26,6 @@ class RubricActions:
         self._page = page
         self._form = form
         self._grading_list: GradingList | None = None
-        self._setting = f"hide-names/{page.assignment_id}"
         self._edit = menu.addAction(icon("grading"), _("R&ubric ..."), self._edit_rubric)
         self._regrades = menu.addAction(icon("question"), _("Re&grade requests ..."), self._edit_regrades)
         self._hide = menu.addAction(_("&Hide student names"))
@@ -49,8 +47,7 @@ class RubricActions:
     async def prepare(self, grading_list: GradingList) -> GradingList:
         """Return the grading list to display: without names, if the grader hid them on this computer."""
         if self._grading_list is None:
-            stored = await self._page.session.local_autosaves.load(self._setting, SavedText)
-            self._hide.setChecked(stored is not None)
+            self._hide.setChecked(await are_names_hidden(self._page.session, grading_list.row.assignment))
         self._edit.setVisible(
             grading_list.course.is_staff
             and grading_list.row.quiz is None
@@ -62,10 +59,8 @@ class RubricActions:
 
     async def _toggle_names(self) -> None:
         self._page.refresh()
-        if self._hide.isChecked():
-            await self._page.session.local_autosaves.save(self._setting, SavedText(""))
-        else:
-            await self._page.session.local_autosaves.delete(self._setting)
+        assert self._page.assignment_id is not None
+        await set_names_hidden(self._page.session, self._page.assignment_id, is_hidden=self._hide.isChecked())
 
     def _edit_rubric(self) -> None:
         if self._grading_list is not None:

@@ -64,6 +64,8 @@ PAGES = {
     "grades": ("submissions.grades", "GradesPage"),
     "my_submissions": ("submissions.my_submissions", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),
+    "unclear_marks": ("quizzes.monitor.unclear_marks", "UnclearMarksPage"),
+    "written_answers": ("quizzes.monitor.written_answers", "WrittenAnswersPage"),
     "gradebook": ("courses.course_page", "CoursePage"),
     "attendance": ("courses.course_page", "CoursePage"),
     "lesson": ("attendance.lesson_page", "LessonPage"),

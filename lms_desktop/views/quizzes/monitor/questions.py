@@ -5,8 +5,10 @@ from dataclasses import dataclass
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.assessment.attempt_scores import ScoredResponse
 from lms_desktop.assessment.item_analysis import ItemStatistics
 from lms_desktop.assessment.items import QuizItem, option_letter, option_text
+from lms_desktop.assessment.paper.responses import AnswerState
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import as_bank_item
 from lms_desktop.assessment.text import item_plain_text
@@ -131,15 +133,18 @@ class ItemAnalysisTab(QWidget):
             sizes=[600, 440],
             gap=12,
         )
-        hint = _(
-            "Based on first attempts. A low average means a difficult question. Discrimination, from -1 "
-            "to 1, shows whether stronger students did better on it; it needs at least five students."
-        )
-        self.setLayout(vbox(splitter, label(hint, "small", wrap=True), margins=(0, 12, 0, 0), stretch=0))
+        self._hint = label("", "small", wrap=True)
+        self.setLayout(vbox(splitter, self._hint, margins=(0, 12, 0, 0), stretch=0))
 
     def show_results(self, results: QuizResults, statistics: Mapping[int, ItemStatistics]) -> None:
         """List the questions in the author's order, with those that nobody has drawn last."""
         self._results = results
+        hint = _(
+            "A low average means a difficult question. Discrimination, from -1 to 1, shows whether stronger "
+            "students did better on it; it needs at least five students."
+        )
+        basis = "" if results.quiz.is_on_paper else _("Based on first attempts.")
+        self._hint.setText(f"{basis} {hint}".strip())
         key = results.key
         rows = [
             AnalysedQuestion(
@@ -259,12 +264,24 @@ class ItemAnalysisTab(QWidget):
         editor.open()
 
 
+def _is_written(scored: ScoredResponse) -> bool:
+    """Return whether only its points can be charted: it is an essay, an upload or handwriting."""
+    if scored.origin is not None:
+        return AnswerState.HANDWRITTEN in scored.origin.states
+    return scored.is_manual and not scored.review_reason
+
+
+def _is_blank(scored: ScoredResponse, position: int) -> bool:
+    is_known = scored.origin is None or scored.origin.states[position].is_known
+    return is_known and not scored.response.value(position).strip()
+
+
 def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
     """Return a title and bars for each field. Correct answers have a tick as well as a colour."""
     statistics = row.statistics
     fields = row.item.body.fields()
     charts = []
-    if any(scored.is_manual and not scored.review_reason for scored in statistics.responses):
+    if any(map(_is_written, statistics.responses)):
         shares = (scored.result.review.credit for scored in statistics.responses)
         return [
             (
@@ -290,7 +307,7 @@ def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
         ]
         if others := sum(count for _answer, count in answers[len(shown) :]):
             bars.append(Bar(_("Other"), others, "field"))
-        skipped = sum(not scored.response.value(position).strip() for scored in statistics.responses)
+        skipped = sum(_is_blank(scored, position) for scored in statistics.responses)
         title = item_plain_text(field.label) or _("Blank {number}").format(number=position + 1)
         charts.append(
             (title if len(fields) > 1 else _("Answers"), [*bars, Bar(_("No answer"), skipped, "field")])

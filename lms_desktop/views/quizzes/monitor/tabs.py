@@ -10,9 +10,16 @@ from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grades import preview_release
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.client.grading.script_questions import count_progress
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
+from lms_desktop.views.quizzes.monitor.paper_progress import (
+    ScriptQueueButtons,
+    describe_unclear,
+    describe_ungraded,
+    describe_unscored,
+)
 from lms_desktop.views.quizzes.monitor.questions import ItemAnalysisTab
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.quizzes.monitor.students import StudentMonitor
@@ -25,9 +32,12 @@ CHART_HEIGHT = 110  # pixels, which leaves most of the tab to the questions
 
 
 class QuizResultTabs:
-    """The widgets of a published quiz. While they exist, attempts are collected when overdue, and scored."""
+    """The widgets of a published quiz. While they exist, attempts are collected when overdue, and scored.
 
-    def __init__(self, page: Page, assignment: int) -> None:
+    A quiz on paper has no `students` to monitor, and shows what is left to check and grade instead.
+    """
+
+    def __init__(self, page: Page, assignment: int, *, is_on_paper: bool) -> None:
         self._page = page
         self._assignment = assignment
         self.session = page.session
@@ -35,6 +45,9 @@ class QuizResultTabs:
         self._scoring = BackgroundScoring(page, assignment)
         self.counts = label("", "muted", wrap=True)
         self.status = wrap_layout(hbox(self.counts, self._scoring.progress, stretch=0))
+        self._queues = ScriptQueueButtons(page, "monitor", assignment) if is_on_paper else None
+        if self._queues is not None:
+            self.status.layout().addWidget(self._queues)
         self.release = button(
             _("&Release ..."),
             "monitor.release",
@@ -47,12 +60,13 @@ class QuizResultTabs:
             on_click=lambda: self.tasks.start(self._offer_new_scores(), busy=self._regrade),
         )
         self.kept_scores = Banner(action=self._regrade)
+        self.unscored = Banner()
         self._summary = label("", "muted", wrap=True)
         self._scores = BarChart("monitor.scores", _("Scores (%)"))
         self._scores.setFixedHeight(CHART_HEIGHT)
         heading = hbox(label(_("Scores (%)"), "strong"), self._summary, gap=12, stretch=1)
         scores = Card(heading, self._scores, gap=4, padding=12)
-        self.students = StudentMonitor(page)
+        self.students = None if is_on_paper else StudentMonitor(page)
         self.questions = ItemAnalysisTab(page, self._scoring.scorer, scores)
         self._polling: asyncio.Task[None] | None = None
         self._timer = QTimer(page, interval=POLL_MS)
@@ -61,31 +75,51 @@ class QuizResultTabs:
     async def load(self) -> None:
         results = await self._scoring.scorer.load()
         totals = await asyncio.to_thread(_totals, results)
+        await self._show_counts(results, totals)
         self._show_summary(results, totals)
         self._show_kept(len(await asyncio.to_thread(results.kept_attempts, results.active_rows)))
         self.questions.show_results(results, await asyncio.to_thread(results.analyse))
-        await self.students.show_results(results, totals)
+        self.unscored.set_message(describe_unscored(results), "warning")
+        if self.students is not None:
+            await self.students.show_results(results, totals)
+            if not self._timer.isActive():
+                self._timer.start()
         self._scoring.request()
-        if not self._timer.isActive():
-            self._timer.start()
 
-    def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
+    async def _show_counts(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
         rows = results.grading_list.rows
-        points = [total for total in totals.values() if total is not None]
-        drafts = sum(row.has_unreleased_changes and totals.get(row.student, 0) is not None for row in rows)
-        text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")
-        self.counts.setText(
-            text.format(
-                submitted=len(results.histories),
-                count=sum(row.is_listed for row in rows),
-                waiting=len(totals) - len(points),
-                drafts=drafts,
-            )
+        drafts = sum(
+            row.has_unreleased_changes and not (row.saved_grade and row.saved_grade.is_blank)
+            for row in rows
+            if totals.get(row.student, 0) is not None
         )
         self.release.setEnabled(drafts > 0)
+        count = sum(row.is_listed for row in rows)
+        if self._queues is None:
+            text = _("{submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release")
+            waiting = sum(total is None for total in totals.values())
+            self.counts.setText(
+                text.format(submitted=len(results.histories), count=count, waiting=waiting, drafts=drafts)
+            )
+            return
+        progress = await asyncio.to_thread(count_progress, results)
+        self._queues.show_progress(progress)
+        parts = (
+            _("{scripts} of {count} scripts").format(scripts=len(results.students), count=count),
+            describe_unclear(progress.unclear),
+            describe_ungraded(progress.ungraded) if progress.written else "",
+            _("{drafts} to release").format(drafts=drafts),
+        )
+        self.counts.setText("  ·  ".join(filter(None, parts)))
+
+    def _show_summary(self, results: QuizResults, totals: Mapping[int, int | None]) -> None:
+        points = [total for total in totals.values() if total is not None]
         possible = results.grading_list.row.content.points or results.key.points
         self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
         self._scores.setVisible(bool(points))
+        nothing_graded = N_("No attempt is fully graded yet.")
+        if results.quiz.is_on_paper:
+            nothing_graded = N_("No script is fully graded yet.")
         self._summary.setText(
             _("Mean {mean} and median {median}, out of {possible} points").format(
                 mean=format_points(round(fmean(points))),
@@ -93,7 +127,7 @@ class QuizResultTabs:
                 possible=format_points(possible),
             )
             if points
-            else _("No attempt is fully graded yet.")
+            else _(nothing_graded)
         )
 
     def _show_kept(self, count: int) -> None:
@@ -119,7 +153,7 @@ class QuizResultTabs:
         self._page.refresh()
 
     def _poll(self) -> None:
-        if not self.tasks.is_running("poll"):
+        if self.students is not None and not self.tasks.is_running("poll"):
             self._polling = self.tasks.start(self.students.poll(), key="poll")
 
     async def _prepare_release(self) -> None:

@@ -42,7 +42,10 @@ from lms_desktop.assessment.rubrics import (
     RubricSelection,
     set_score,
 )
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
+from lms_desktop.assessment.types.multiple_choice import MultipleChoice
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
+from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.audit.rejections import dismiss_submission
 from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.cohorts import cohorts
@@ -64,6 +67,7 @@ from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.response_sources import AttemptSource
 from lms_desktop.client.grading.resubmission import return_for_resubmission
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
+from lms_desktop.client.paper.scripts import save_script
 from lms_desktop.client.quizzes import proctoring, publishing, timing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
@@ -80,13 +84,16 @@ from lms_desktop.school.discussions.moderation import TopicPostHide
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.school.machines.lifecycle import Void
+from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.gradebook.model import checks, oracle
 from tests.e2e.lab import COURSE, ONE_NODE, copy_classroom, submit_claiming, submit_file
 from tests.e2e.remote import designate_gateway, submit_from_home
 from tests.node.launcher import TRIGGER_FILE, node_command, set_clock
 from tests.support.polling import eventually
+from tests.support.quiz_scripts import decide, scan_script
 from tests.support.report_cards import add_tutor_group
+from tests.support.scripts import give_script, page_jpeg
 from tests.support.templates import Templates
 
 MAX_COURSES = 3
@@ -102,6 +109,11 @@ ITEMS = {
     "debate": oracle.Item(1500, due=1, category=0, is_topic=True),
     "oral": oracle.Item(1000, due=oracle.NEVER, category=1),
 }
+PAPER_ITEMS = {
+    "test": oracle.Item(700, due=0, category=1, key=oracle.PAPER_KEY, expects_work=False, is_on_paper=True),
+    "exam": oracle.Item(2000, due=0, category=0, expects_work=False, is_on_paper=True),
+}
+"""A course gets these when a rule first needs them."""
 TERM_IDS = {"T1": 901, "T2": 902, "T3": 903}
 CHOSEN_TERMS: dict[str | None, int | None] = {None: None, oracle.NO_TERM: NO_TERM}
 CHOSEN_TERMS.update(TERM_IDS.items())
@@ -123,6 +135,7 @@ TITLES = titles(*ITEMS)
 ASSIGNMENTS = titles("quiz", "essay", "report", "debate")
 ANSWERS = st.sampled_from(["aa", "ab", "ba", "  ", "a?"])
 TYPED = {"a": "1", "b": "2", " ": " ", oracle.REVIEWED: "1 million"}
+PAPER_KINDS = (SingleChoice.kind(), MultipleChoice.kind())
 PERCENTS = st.sampled_from([90, 0, 33, 100])
 SCHEMES = st.builds(
     oracle.Scheme,
@@ -394,6 +407,74 @@ class SchoolYear(RuleBasedStateMachine):
             item.work[student].answers[-1] = answers
             await self._score_quiz(course)
 
+    # Tests on paper
+
+    @rule(student=STUDENTS, answers=st.sampled_from(["aa", "ba", "*b", " a"]), release=st.booleans())
+    @blocking
+    async def scan_test(self, student: str, answers: str, release: bool = False) -> None:
+        """Confirm the student's script, or a rescan of it."""
+        course, item = await self._find_on_paper(student, "test")
+        quiz = await publishing.load_quiz(self.staff, course.items["test"])
+        marked = dict(zip(PAPER_KINDS, answers.replace(oracle.UNCLEAR, "a"), strict=True))
+        unclear = PAPER_KINDS[:1] if oracle.UNCLEAR in answers else ()
+        await scan_script(self.staff, quiz, self.ids[student], marked, unclear)
+        item.work[student].scan(answers)
+        await self._score_quiz(course, "test")
+        if release:
+            await self._release(course, "test")
+
+    @rule(student=STUDENTS, letter=st.sampled_from("ab"), release=st.booleans())
+    @blocking
+    async def decide_mark(self, student: str, letter: str, release: bool = False) -> None:
+        """Decide an unclear mark in the first question, or correct what was read."""
+        course, item = await self._find_on_paper(student, "test")
+        if item.work[student].script:
+            scorer = QuizScorer(self.staff, course.items["test"])
+            await decide(scorer, self.ids[student], PAPER_KINDS[0], letter)
+            await eventually(self._has_synced)
+            item.work[student].decide(letter)
+            await self._score_quiz(course, "test")
+        if release:
+            await self._release(course, "test")
+
+    @rule(student=STUDENTS, title=st.sampled_from(list(PAPER_ITEMS)))
+    @blocking
+    async def mark_absent(self, student: str, title: str) -> None:
+        """Any pages that they had were somebody else's."""
+        course, item = await self._find_on_paper(student, title)
+        address = {"course": course.id, "assignment": course.items[title], "student": self.ids[student]}
+        await save_script(self.staff, Script(is_absent=True), **address)
+        item.work[student].script = ""
+        await self._score_quiz(course, "test")
+
+    @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]), withdrawn=st.booleans())
+    @blocking
+    async def correct_test(self, student: str, key: str, withdrawn: bool = False) -> None:
+        """Correct the key, and then withdraw or reinstate the first question."""
+        course, _item = await self._find_on_paper(student, "test")
+        await self._correct_key(course, "test", key, _paper_questions(key))
+        await self._set_withdrawn(course, "test", withdrawn=withdrawn)
+
+    @rule(student=STUDENTS)
+    @blocking
+    async def scan_exam(self, student: str) -> None:
+        course, item = await self._find_on_paper(student, "exam")
+        jpeg = page_jpeg(len(item.work[student].script))
+        await give_script(
+            self.staff,
+            course=course.id,
+            assignment=course.items["exam"],
+            student=self.ids[student],
+            pages=[jpeg],
+        )
+        item.work[student].script += "page"
+
+    @rule(student=STUDENTS, release=st.booleans())
+    def grade_exam(self, student: str, release: bool = False) -> None:
+        """A script earns 90%, and a student without one gets a zero."""
+        _course, item = self.run(self._find_on_paper(student, "exam"))
+        self.grade(student, "exam", 90 if item.work[student].script else 0, release)
+
     # Grading
 
     @rule(
@@ -629,15 +710,17 @@ class SchoolYear(RuleBasedStateMachine):
     @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]))
     @blocking
     async def correct_key(self, student: str, key: str) -> None:
-        course, item = self._find(student, "quiz")
-        results = await QuizScorer(self.staff, course.items["quiz"]).load()
+        await self._correct_key(self._course_of(student), "quiz", key, _questions(key))
+
+    async def _correct_key(self, course: Course, title: str, key: str, questions: list[QuizItem]) -> None:
+        results = await QuizScorer(self.staff, course.items[title]).load()
         corrected = results.key
-        for slot, question in zip(corrected.slots, _questions(key), strict=True):
+        for slot, question in zip(corrected.slots, questions, strict=True):
             corrected = corrected.corrected(slot.pool[0], question)
         preview = await preview_rescoring(self.staff, results, results.with_key(corrected))
         await publishing.replace_answer_key(self.staff, results.quiz, results.question_set, corrected)
-        item.key = key
-        await self._rescore_as_previewed(course, preview)
+        course.model.items[title].key = key
+        await self._rescore_as_previewed(course, preview, title)
 
     @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]), scheduled=st.booleans())
     @blocking
@@ -674,11 +757,18 @@ class SchoolYear(RuleBasedStateMachine):
     async def toggle_withdrawal(self, student: str) -> None:
         """Withdraw or reinstate the first question."""
         course, item = self._find(student, "quiz")
-        results = await QuizScorer(self.staff, course.items["quiz"]).load()
-        index, item.withdrawn = results.key.slots[0].pool[0], not item.withdrawn
-        preview = await preview_rescoring(self.staff, results, results.with_withdrawn(index, item.withdrawn))
-        await proctoring.withdraw_question(self.staff, results.quiz, index, withdrawn=item.withdrawn)
-        await self._rescore_as_previewed(course, preview)
+        await self._set_withdrawn(course, "quiz", withdrawn=not item.withdrawn)
+
+    async def _set_withdrawn(self, course: Course, title: str, *, withdrawn: bool) -> None:
+        item = course.model.items[title]
+        if item.withdrawn == withdrawn:
+            return
+        results = await QuizScorer(self.staff, course.items[title]).load()
+        index = results.key.slots[0].pool[0]
+        item.withdrawn = withdrawn
+        preview = await preview_rescoring(self.staff, results, results.with_withdrawn(index, withdrawn))
+        await proctoring.withdraw_question(self.staff, results.quiz, index, withdrawn=withdrawn)
+        await self._rescore_as_previewed(course, preview, title)
 
     @rule(student=STUDENTS, attempts=st.sampled_from([5, 1]), counted=st.sampled_from(["highest", "latest"]))
     @blocking
@@ -861,6 +951,32 @@ class SchoolYear(RuleBasedStateMachine):
         course = self._course_of(student)
         return course, course.model.items[title]
 
+    async def _find_on_paper(self, student: str, title: str) -> tuple[Course, oracle.Item]:
+        course = self._course_of(student)
+        if title not in course.items:
+            await self._set_on_paper(course)
+        return self._find(student, title)
+
+    async def _set_on_paper(self, course: Course) -> None:
+        due = self._evening(self.today)
+        bank = ItemBank(self.staff, course.id)
+        await bank.load()
+        questions, _sent = await bank.add(_paper_questions(oracle.PAPER_KEY))
+        plan = QuizPlan(tuple(map(FixedQuestion, questions)))
+        await publish_quiz_draft(bank, 2, QuizDraft("test", "", due, plan, is_on_paper=True))
+        content = Assignment("exam", "Write.", None, due, self.staff.zone, PAPER_ITEMS["exam"].points)
+        content = replace(content, submission_type=SubmissionType.PAPER)
+        await courses.add_assignment(self.staff, course=course.id, content=content)
+        for column in (await load_gradebook(self.staff, course=course.id)).items:
+            if column.title in PAPER_ITEMS:
+                item = course.model.items[column.title] = deepcopy(PAPER_ITEMS[column.title])
+                item.due = self.today
+                course.items[column.title] = course.stable_ids[column.title] = column.id
+                await save_item_rule(self.staff, course.id, GradeItemRule(column.id, item.category))
+
+    async def _has_synced(self) -> bool:
+        return not await self.staff.uncommitted_ids()
+
     async def _row(self, course: Course, title: str, student: str) -> grades.GradingRow:
         grading_list = await grades.load_grading_list(
             self.staff, assignment=course.items[title], students=[self.ids[student]]
@@ -952,18 +1068,20 @@ class SchoolYear(RuleBasedStateMachine):
         await scorer.save_mark(attempt, response, ResponseMark(oracle.REVIEWED_POINTS))
         assert await scorer.score()
 
-    async def _score_quiz(self, course: Course) -> None:
-        assert await QuizScorer(self.staff, course.items["quiz"]).score()
-        course.model.items["quiz"].rescore()
+    async def _score_quiz(self, course: Course, title: str = "quiz") -> None:
+        assert await QuizScorer(self.staff, course.items[title]).score()
+        course.model.items[title].rescore()
 
-    async def _rescore_as_previewed(self, course: Course, preview: list[changes.GradeChange]) -> None:
+    async def _rescore_as_previewed(
+        self, course: Course, preview: list[changes.GradeChange], title: str = "quiz"
+    ) -> None:
         """The preview shows the changed drafts of released grades as if they were released again."""
         before = deepcopy(course.model)
-        await self._score_quiz(course)
+        await self._score_quiz(course, title)
         after, changed = deepcopy(course.model), {}
         for student in after.students:
-            old, new = (model.items["quiz"].work[student] for model in (before, after))
-            if new.released and new.draft != old.draft:
+            old, new = (model.items[title].work[student] for model in (before, after))
+            if new.released and new.draft and new.draft != old.draft:
                 new.released, changed[student] = new.draft, self.ids[student]
         checks.check_preview(preview, before, after, changed)
 
@@ -1026,12 +1144,24 @@ class SchoolYear(RuleBasedStateMachine):
         new.model.enrol(student)
         self._touched.add(new.id)
         await self._score_quiz(new)  # its key may have been corrected while they were away
+        if "test" in new.items:
+            await self._score_quiz(new, "test")
 
 
 def _questions(key: str) -> list[QuizItem]:
     return [
         QuizItem("Which number?", Numeric((NumericAnswer(TYPED[letter]),)), points)
         for letter, points in zip(key, oracle.QUESTION_POINTS, strict=True)
+    ]
+
+
+def _paper_questions(key: str) -> list[QuizItem]:
+    def options(correct: str) -> tuple[WeightedAnswer, ...]:
+        return tuple(WeightedAnswer(letter, FULL_CREDIT * (letter == correct)) for letter in "ab")
+
+    return [
+        QuizItem("Which letter?", SingleChoice(options(key[0]), shuffle=False), oracle.QUESTION_POINTS[0]),
+        QuizItem("Which letters?", MultipleChoice(options(key[1]), shuffle=False), oracle.QUESTION_POINTS[1]),
     ]
 
 

@@ -15,6 +15,9 @@ from typing import NamedTuple
 REVIEWED = "?"
 """An answer that needs review, to which staff give `REVIEWED_POINTS`."""
 REVIEWED_POINTS = 100
+UNCLEAR = "*"
+"""A mark on paper that a person must decide."""
+PAPER_KEY = "aa"
 QUESTION_POINTS = (300, 400)
 PENALTY = 400
 NEVER = 10**6
@@ -89,6 +92,10 @@ class Work:
     """The number of the attempt that returning the quiz allows."""
     undecided: list[tuple[int, bool]] = field(default_factory=list)
     """(day, whether it was rejected) of each held version, until it is accepted, dismissed or superseded."""
+    script: str = ""
+    """The answers that count in the script, or "" if there is none."""
+    decision: str = ""
+    """The letter that staff last saw in the first question, on any scan."""
     draft: Grade = ()
     released: Grade = ()
 
@@ -100,6 +107,15 @@ class Work:
     def has_stale_zero(self) -> bool:
         """Whether the draft is a zero for missing work that has since arrived."""
         return bool(self.days) and self.draft == (Score(0, None),)
+
+    def scan(self, answers: str) -> None:
+        """A decision about an earlier scan does not count, but a reading that contradicts it is unclear."""
+        is_contradicted = self.decision not in ("", answers[0])
+        self.script = UNCLEAR + answers[1:] if is_contradicted else answers
+
+    def decide(self, letter: str) -> None:
+        self.decision = letter
+        self.script = letter + self.script[1:]
 
     def submit(self, day: int) -> None:
         self.days.append(day)
@@ -151,6 +167,7 @@ class Item:
     """What staff chose: a term's name or `NO_TERM`."""
     expects_work: bool = True
     is_topic: bool = False
+    is_on_paper: bool = False
     factor: Fraction = Fraction(1)
     """What a point of its rubric or questions is worth."""
     work: defaultdict[str, Work] = field(default_factory=lambda: defaultdict(Work))
@@ -179,6 +196,8 @@ class Item:
 
     def can_release(self, student: str) -> bool:
         work = self.work[student]
+        if work.script and not self.key and work.draft == (Score(0),):
+            return False  # The zero was for an absence, and a script has turned up.
         fits = all(round_half_up(score.points) <= self.points for score in work.draft)
         return self.due == NEVER or (bool(work.draft) and fits and not (work.exempt or work.has_stale_zero))
 
@@ -216,6 +235,9 @@ class Item:
             if work.selection is not None:
                 total = self._rubric_total(work) + work.adjustment
                 work.draft = (Score(self._clamp(total), work.draft[0].day),)
+            elif self.is_on_paper and self.key:
+                has_total = work.script and (self.withdrawn or UNCLEAR not in work.script)
+                work.draft = (Score(self._quiz_total(work.script)),) if has_total else ()
             elif work.answers:
                 scores = tuple(map(Score, map(self._quiz_total, work.answers), work.days))
                 work.draft = scores[-1:] if self.latest_counts else scores
@@ -294,7 +316,8 @@ class Course:
             item.opens = None if item.opens is None else item.opens + days
             item.closes = None if item.closes is None else item.closes + days
             if item.key:
-                item.key, item.factor = bank_key, Fraction(item.points, sum(QUESTION_POINTS))
+                item.key = PAPER_KEY if item.is_on_paper else bank_key
+                item.factor = Fraction(item.points, sum(QUESTION_POINTS))
         scheme = self.scheme._replace(school_clock=True, excuses_granted_time=True)
         attendance: list[set[str]] = [set()] * len(self.attendance)
         return Course(
@@ -321,11 +344,15 @@ class Course:
     def transferable(self, student: str, target: "Course", *, zeros: bool) -> dict[str, Fraction | None]:
         """Return the released shares up to 100% and the exemptions, except for a quiz that was retaken.
 
+        Work on paper is left out, because not every course has it.
+
         With `zeros`, also return those that count for missing work.
         """
         shares: dict[str, Fraction | None] = {}
         for title, item in self.items.items():
             work, points = item.work[student], self._in_year(item, student, drafts=False)
+            if item.is_on_paper:
+                continue
             if work.exempt:
                 shares[title] = None
             elif points is None or not (work.released or zeros):

@@ -74,6 +74,30 @@ def test_an_answer_that_needs_review_counts_once_it_is_marked(state: SchoolYear)
     state.check(everything=True)
 
 
+def test_scripts_count_once_they_are_decided_and_are_never_late_or_missing(state: SchoolYear) -> None:
+    state.start(Scheme())
+    state.mark_absent("yusuf", "test")
+    state.grade_exam("yusuf")
+    state.wait(2)
+    state.scan_test("mia", "*b", release=True)
+    state.scan_exam("yusuf")
+    state.scan_exam("mia")
+    state.grade_exam("mia", release=True)
+    state.check()
+    state.decide_mark("mia", "a", release=True)
+    state.correct_test("mia", "ab")
+    state.scan_test("mia", "ba", release=True)
+    state.check()
+    state.correct_test("mia", "aa", withdrawn=True)
+    state.scan_test("yusuf", "aa")
+    state.mark_absent("mia", "test")
+    state.release("mia", "test")
+    state.check()
+    state.copy_course("yusuf", shift=True)
+    state.scan_test("yusuf", "ba", release=True)
+    state.check(everything=True)
+
+
 def test_only_work_that_arrives_in_time_or_is_accepted_counts(state: SchoolYear) -> None:
     state.start(Scheme())
     for title in ("quiz", "essay", "report"):

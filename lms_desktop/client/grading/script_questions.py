@@ -1,0 +1,70 @@
+"""The questions of a quiz on paper that need a person: unclear marks and written answers."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+
+from lms_desktop.assessment.attempt_scores import ScoredResponse
+from lms_desktop.assessment.paper.responses import AnswerState, BubbleField, PaperAnswer
+from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.quiz_scoring import QuizResults, ScoredAttempt
+from lms_desktop.school.paper.scripts import Script
+
+
+@dataclass(frozen=True, slots=True)
+class ScriptQuestion:
+    """One student's answer to one question."""
+
+    row: GradingRow
+    script: Script
+    attempt: ScoredAttempt
+    answer: PaperAnswer
+    scored: ScoredResponse
+
+    @property
+    def unclear(self) -> list[BubbleField]:
+        """The fields to check. There are none once it has points, from a grader or by being withdrawn."""
+        if self.scored.points is not None:
+            return []
+        return [field for field in self.answer.bubbles if field.state is AnswerState.UNCLEAR]
+
+    @property
+    def is_graded_by_hand(self) -> bool:
+        """Whether it counts, and no reading of bubbles could score it."""
+        has_other_fields = len(self.answer.bubbles) < len(self.answer.prompt.fields)
+        return has_other_fields and not self.scored.result.is_withdrawn
+
+
+def list_script_questions(results: QuizResults, rows: Iterable[GradingRow]) -> list[ScriptQuestion]:
+    """Return these students' answers by question, in the author's order, and then in the order of `rows`."""
+    items = dict.fromkeys(item for slot in results.key.slots for item in slot.pool)
+    ranks = {item: rank for rank, item in enumerate(items)}
+    questions = (question for row in rows for question in script_questions(results, row))
+    return sorted(questions, key=lambda question: ranks[question.answer.prompt.item])
+
+
+def script_questions(results: QuizResults, row: GradingRow) -> Iterator[ScriptQuestion]:
+    """Yield one student's answers in printed order, or nothing if they have no script that can be scored."""
+    if source := results.scripts.sources.get(row.student):
+        attempt = results.score(source)
+        for answer, scored in zip(source.answers.values(), attempt.responses, strict=True):
+            yield ScriptQuestion(row, source.script, attempt, answer, scored)
+
+
+@dataclass(frozen=True, slots=True)
+class ScriptProgress:
+    """Counts for a class. `ungraded` are those of the `written` answers that have no points."""
+
+    unclear: int
+    written: int
+    ungraded: int
+
+
+def count_progress(results: QuizResults) -> ScriptProgress:
+    """Count what is left to do. Call it in a thread."""
+    questions = list_script_questions(results, results.active_rows)
+    written = [question for question in questions if question.is_graded_by_hand]
+    return ScriptProgress(
+        sum(len(question.unclear) for question in questions),
+        len(written),
+        sum(question.scored.points is None for question in written),
+    )

@@ -1,0 +1,157 @@
+"""Shows the parts of scanned pages that hold an answer."""
+
+from collections.abc import Sequence
+from functools import reduce
+from typing import Final
+
+from PySide6.QtCore import QMargins, QRect, QRectF, QSize, Qt
+from PySide6.QtGui import QColor, QImage, QPainter, QPaintEvent, QPen, QTransform
+from PySide6.QtWidgets import QSizePolicy, QWidget
+
+from lms_desktop.assessment.paper.layout import Box
+from lms_desktop.assessment.paper.responses import PageRegion
+from lms_desktop.i18n import _
+from lms_desktop.school.paper.scripts import Script, ScriptPage
+from lms_desktop.views.paper.images import ScanImages
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import named
+from lms_desktop.views.widgets.theme import theme
+
+MAX_PAGE_SIDE: Final = 2_000  # pixels; A4 at 150 dpi is not reduced
+CACHED_PAGES: Final = 10  # about 6.5 MB each
+GAP: Final = 8
+MESSAGE_HEIGHT: Final = 60
+OUTLINE_WIDTH: Final = 3
+WHOLE_PAGE: Final = MAX_PAGE_SIDE
+"""A `context` that covers any page."""
+
+
+def page_images(page: Page) -> ScanImages:
+    """Create the cache that a page's `CropView`s share."""
+    return ScanImages(page, page.session, max_side=MAX_PAGE_SIDE, capacity=CACHED_PAGES)
+
+
+def scanned_pages(script: Script, regions: Sequence[PageRegion]) -> list[ScriptPage]:
+    """Return the pages that the regions are on, in the script's order."""
+    wanted = {region.page for region in regions}
+    return [page for page in script.pages if page.id in wanted]
+
+
+class CropView(QWidget):
+    """Regions of a script, one below the other, as wide as fits.
+
+    Args:
+        max_zoom: The most screen pixels for one pixel of the scan.
+    """
+
+    def __init__(self, object_name: str, images: ScanImages, *, max_zoom: float) -> None:
+        super().__init__()
+        named(self, object_name, _("Scanned answer"))
+        self._images = images
+        self._max_zoom = max_zoom
+        self._regions: Sequence[PageRegion] = ()
+        self._pages: list[ScriptPage] = []
+        self._context = 0
+        self._answer_top = 0  # in pixels of the first picture
+        self._by_page: dict[int, list[QImage]] = {}
+        policy = QSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Preferred)
+        policy.setHeightForWidth(True)
+        self.setSizePolicy(policy)
+        images.loaded.connect(self._collect)
+
+    def show_regions(self, script: Script, regions: Sequence[PageRegion], *, context: int = 0) -> None:
+        """Replace the contents at once, so that no answer is ever shown under another student's name.
+
+        Args:
+            context: How many pixels of the scan to show around the regions, which are then outlined.
+        """
+        self._regions = regions
+        self._pages = scanned_pages(script, regions)
+        self._context = context
+        self._answer_top = 0
+        self._by_page = {}
+        self._collect()
+
+    @property
+    def pictures(self) -> list[QImage]:
+        """What is shown. It is empty until every page has loaded, and if one is unavailable."""
+        if not all(self._by_page.get(page.id) for page in self._pages):
+            return []
+        return [picture for page in self._pages for picture in self._by_page[page.id]]
+
+    @property
+    def message(self) -> str:
+        """What is shown instead of `pictures`."""
+        if not self._pages:
+            return _("The page with this question is missing from the script.")
+        if len(self._by_page) < len(self._pages):
+            return _("Loading ...")
+        return _("This page is not available. Turn on the computer that imported it, or scan it again.")
+
+    @property
+    def answer_top(self) -> int:
+        """Where the first region starts, in pixels from the top of the widget."""
+        pictures = self.pictures
+        return round(self._answer_top * self._zoom(pictures[0], self.width())) if pictures else 0
+
+    def _collect(self) -> None:
+        for page in self._pages:
+            if page.id not in self._by_page and (image := self._images.request(page.image)) is not None:
+                self._by_page[page.id] = [] if image.isNull() else self._cut(page, image)
+        self.setAccessibleDescription("" if self.pictures else self.message)
+        self.updateGeometry()
+        self.update()
+
+    def _boxes(self, page: ScriptPage) -> list[Box]:
+        boxes = [region.box for region in self._regions if region.page == page.id and region.box]
+        return sorted(boxes, key=lambda box: (box.top, box.left))
+
+    def _cut(self, page: ScriptPage, image: QImage) -> list[QImage]:
+        rects = [_to_pixels(box, page, image) for box in self._boxes(page)]
+        if not rects:
+            return [image.transformed(QTransform().rotate(90 * page.quarter_turns))]
+        if not self._context:
+            return [image.copy(rect.intersected(image.rect())) for rect in rects]
+        outlined = image.copy()
+        with QPainter(outlined) as painter:
+            painter.setPen(QPen(QColor(theme.colour("accent")), OUTLINE_WIDTH))
+            painter.drawRects(rects)
+        shown = reduce(QRect.united, rects).marginsAdded(QMargins() + self._context).intersected(image.rect())
+        if page is self._pages[0]:
+            self._answer_top = rects[0].top() - shown.top()
+        return [outlined.copy(shown)]
+
+    def _zoom(self, picture: QImage, width: int) -> float:
+        return min(width / max(picture.width(), 1), self._max_zoom)
+
+    def _places(self, width: int) -> list[QRect]:
+        places = []
+        top = 0
+        for picture in self.pictures:
+            size = picture.size() * self._zoom(picture, width)
+            places.append(QRect(0, top, size.width(), size.height()))
+            top += size.height() + GAP
+        return places
+
+    def heightForWidth(self, width: int) -> int:
+        places = self._places(width)
+        return places[-1].bottom() + 1 if places else MESSAGE_HEIGHT
+
+    def sizeHint(self) -> QSize:
+        return QSize(0, MESSAGE_HEIGHT)
+
+    def paintEvent(self, _event: QPaintEvent) -> None:
+        ratio = self.devicePixelRatioF()
+        with QPainter(self) as painter:
+            for picture, place in zip(self.pictures, self._places(self.width()), strict=True):
+                # The painter's own bilinear scaling would drop thin pen strokes.
+                scaled = picture.scaled(place.size() * ratio, mode=Qt.TransformationMode.SmoothTransformation)
+                painter.drawImage(QRectF(place), scaled)
+            if not self.pictures:
+                painter.drawText(self.rect(), Qt.TextFlag.TextWordWrap, self.message)
+
+
+def _to_pixels(box: Box, page: ScriptPage, image: QImage) -> QRect:
+    assert page.printed is not None
+    to_image = QTransform.fromScale(image.width() / page.printed.width, image.height() / page.printed.height)
+    return to_image.mapRect(QRect(box.left, box.top, box.width, box.height))

@@ -1,0 +1,170 @@
+"""Checking unclear marks and grading written answers in real windows."""
+
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+
+import pytest
+from msgspec.structs import replace
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
+
+from lms_desktop.assessment.items import option_letter
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.grading.grades import GradingRow, load_grading_list
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.rubrics import set_names_hidden
+from lms_desktop.school.paper.scripts import Script
+from lms_desktop.school.quizzes.quizzes import QuizRow
+from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.screen.page import Route
+from tests.support.answer_pages import HEIGHT, ROW_HEIGHT
+from tests.support.quiz_items import sample_quiz
+from tests.support.quiz_scripts import (
+    UNITS_PER_PIXEL,
+    find_answer,
+    publish_on_paper,
+    scan_script,
+    store_script,
+)
+from tests.views.actor import Actor
+
+CHOICE = "single_choice"
+SEVERAL = "multiple_choice"
+
+
+@dataclass
+class Teacher:
+    """Omar, with a quiz on paper for his three students."""
+
+    actor: Actor
+    quiz: QuizRow
+
+    @property
+    def rows(self) -> tuple[GradingRow, ...]:
+        return self.actor.run(
+            load_grading_list(self.actor.window.session, assignment=self.quiz.assignment)
+        ).rows
+
+    @property
+    def drafts(self) -> list[int | None]:
+        self.actor.settle()
+        return [row.saved_grade.points if row.saved_grade else None for row in self.rows]
+
+    def scan(self, index: int, marked: Mapping[str, str], unclear: Collection[str] = ()) -> Script:
+        student = self.rows[index].student
+        return self.actor.run(scan_script(self.actor.window.session, self.quiz, student, marked, unclear))
+
+    def letter(self, index: int, kind: str, text: str) -> str:
+        """Return the letter that an option has on a student's copy."""
+        scorer = QuizScorer(self.actor.window.session, self.quiz.assignment)
+        answer = self.actor.run(find_answer(scorer, self.rows[index].student, kind))
+        texts = [option for _option_id, option in answer.prompt.fields[0].displayed_options]
+        return option_letter(texts.index(text))
+
+    def open(self, name: str, student: int | None = None) -> None:
+        self.actor.window.shell.navigate(Route(name, self.quiz.assignment, item=student))
+        self.actor.settle()
+
+    def type(self, text: str) -> None:
+        """Send keys to whatever has the focus, without waiting in between. A new line is Enter."""
+        for character in text:
+            focused = self.actor.window.focusWidget()
+            QTest.keyClick(
+                focused, {"\n": Qt.Key.Key_Return, "\b": Qt.Key.Key_Backspace}.get(character, character)
+            )
+
+
+@pytest.fixture
+def set_quiz(open_app: Callable[..., Actor]) -> Callable[..., Teacher]:
+    def publish(*kinds: str) -> Teacher:
+        omar = open_app("A").sign_in("omar")
+        staff = omar.window.session
+        course = omar.run(list_courses(staff))[0].course
+        return Teacher(omar, omar.run(publish_on_paper(staff, course, sample_quiz(*kinds))))
+
+    return publish
+
+
+def test_unclear_marks_are_decided_by_keyboard(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE, SEVERAL)
+    omar = teacher.actor
+    teacher.scan(0, {CHOICE: "Venus", SEVERAL: "bat"}, [CHOICE, SEVERAL])
+    teacher.scan(1, {CHOICE: "Mercury", SEVERAL: "bat whale"}, [CHOICE])
+    other = replace(teacher.scan(2, {}), questions=b"earlier")
+    omar.run(store_script(omar.window.session, teacher.quiz, teacher.rows[2].student, other))
+    right, wrong = (teacher.letter(0, CHOICE, text).lower() for text in ("Mercury", "Venus"))
+    mammals = "".join(teacher.letter(0, SEVERAL, text).lower() for text in ("bat", "whale"))
+    teacher.open("coursework")
+    assert not omar.page.tabs.isTabVisible(Tab.ATTEMPTS)
+    assert "2 of 3 scripts  ·  3 unclear marks" in omar.visible_text()
+    assert f"current questions: {teacher.rows[2].name}" in omar.visible_text()
+    omar.press("monitor.unclear_marks")
+    page = omar.page
+    omar.wait_until(lambda: page.crop.pictures)
+    assert teacher.rows[0].name in page.student.full_text
+    assert page.chooser.marked is None
+    assert "Mercury" not in omar.visible_text()
+    teacher.type("\n")
+    assert "3 unclear marks" in omar.visible_text()
+    teacher.type(f"{wrong}\n\b")
+    assert page.chooser.marked == ("abc".index(wrong),)
+    teacher.type(f"{right}\n0\n")
+    assert teacher.drafts == [None, 200, None]
+    teacher.type(f"{mammals}\n")
+    assert teacher.drafts == [400, 200, None]
+    assert "No unclear marks are left" in omar.visible_text()
+
+
+def test_written_answers_are_graded_question_by_question(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz("blanks", "essay")
+    omar = teacher.actor
+    for index in range(2):
+        teacher.scan(index, {"blanks": "gas"})
+    teacher.open("coursework")
+    assert "4 written answers to grade" in omar.visible_text()
+    omar.press("monitor.written_answers")
+    page = omar.page
+    omar.wait_until(lambda: page.crop.pictures)
+    assert "Blank 3  ·  Read as: " in omar.visible_text()
+    assert "ice" in omar.find("written.key").toPlainText()
+    omar.press("written.whole_page")
+    assert [picture.height() for picture in page.crop.pictures] == [HEIGHT // UNITS_PER_PIXEL]
+    teacher.type("9\n")
+    assert teacher.rows[0].name in page.student.full_text  # It is worth only 2 points.
+    teacher.type("\b1.5\n0\n2\n")
+    assert teacher.drafts == [350, None, None]
+    teacher.type("1\n")
+    assert teacher.drafts == [350, 100, None]
+    assert "No written answers are left to grade" in omar.visible_text()
+    teacher.scan(1, {"blanks": "gas"})
+    assert teacher.drafts == [350, None, None]
+    assert "Points before that: 0." in omar.visible_text()
+    omar.press("grading.mark.1.earlier")
+    teacher.type("\n2\n")
+    assert teacher.drafts == [350, 200, None]
+
+
+def test_a_misread_is_corrected_from_the_students_answers(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE)
+    omar = teacher.actor
+    teacher.scan(0, {CHOICE: "Venus"})
+    right, wrong = (teacher.letter(0, CHOICE, text) for text in ("Mercury", "Venus"))
+    teacher.open("grading", teacher.rows[0].student)
+    assert f"Read as: {wrong}" in omar.visible_text()
+    assert teacher.drafts == [0, None, None]
+    omar.press("grading.reading.1")
+    QTest.keyClick(omar.find(f"reading.0.{wrong}"), right.lower())
+    omar.press("reading.ok")
+    omar.wait_for_text(f"Checked by staff: {right}")
+    assert teacher.drafts == [200, None, None]
+
+
+def test_the_queue_hides_names_like_the_grading_page(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE)
+    omar = teacher.actor
+    teacher.scan(0, {}, [CHOICE])
+    omar.run(set_names_hidden(omar.window.session, teacher.quiz.assignment, is_hidden=True))
+    teacher.open("unclear_marks")
+    assert omar.page.student.full_text.startswith("Student ")
+    (crop,) = omar.page.crop.pictures  # without its surroundings, where the name is printed
+    assert crop.height() == pytest.approx(ROW_HEIGHT / UNITS_PER_PIXEL, abs=1)
