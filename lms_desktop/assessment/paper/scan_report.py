@@ -76,7 +76,7 @@ def report_scans(scans: Sequence[SourcePage], layout: PrintLayout) -> ScanReport
     copies = sort_scans([scan.reading.code for scan in scans], [layout]).copies
     for (_run, number), copy in copies.items():
         report.missing += [MissingPage(number, page) for page in copy.missing]
-        written = set()
+        written: set[int] = set()
         for printed, indexes in zip(layout.copies[number - 1].pages, copy.scans, strict=True):
             for index in indexes[:-1]:
                 report.pages[index].status = "repeated"
