@@ -23,26 +23,29 @@ MAX_CACHE_BYTES = 256_000_000
 MAX_PREFETCH_BYTES = 32_000_000
 PREFETCH_COUNT = 3
 
-Version = TypeVar("Version")
-Opened = TypeVar("Opened")
+V = TypeVar("V")
+T = TypeVar("T")
 
 CachedSubmission = tuple[DecryptedSubmission, FileEntry, bytes]
 """A decrypted submission, the file to show first, and that file's content."""
 
 
-class WorkCache(Generic[Version, Opened]):
-    """A size-limited LRU cache of students' decrypted work. Concurrent requests share one fetch."""
+class WorkCache(Generic[V, T]):
+    """A size-limited LRU cache of students' decrypted work. Concurrent requests share one fetch.
+
+    `V` names a version of the work, and `T` is that version once it is open.
+    """
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._entries: OrderedDict[int, Opened] = OrderedDict()
-        self._in_flight: dict[int, asyncio.Task[Opened]] = {}
+        self._entries: OrderedDict[int, T] = OrderedDict()
+        self._in_flight: dict[int, asyncio.Task[T]] = {}
 
-    def peek(self, version: Version) -> Opened | None:
+    def peek(self, version: V) -> T | None:
         """Return the work if it is cached, without fetching it."""
         return self._entries.get(self._key(version))
 
-    async def get(self, version: Version) -> Opened:
+    async def get(self, version: V) -> T:
         """Return the work, fetching it if necessary. Raises `UserFacingError`."""
         cached = self.peek(version)
         if cached is not None:
@@ -50,7 +53,7 @@ class WorkCache(Generic[Version, Opened]):
             return cached
         return await asyncio.shield(self._fetch(version))
 
-    def prefetch(self, versions: Sequence[Version]) -> None:
+    def prefetch(self, versions: Sequence[V]) -> None:
         """Start fetching in order. Failures are reported only by `get`."""
         for version in versions:
             if self.peek(version) is None:
@@ -63,16 +66,16 @@ class WorkCache(Generic[Version, Opened]):
         self._in_flight.clear()
         self._entries.clear()
 
-    def _key(self, version: Version) -> int:
+    def _key(self, version: V) -> int:
         raise NotImplementedError
 
-    def _size(self, opened: Opened) -> int:
+    def _size(self, opened: T) -> int:
         raise NotImplementedError
 
-    async def _load(self, version: Version) -> Opened:
+    async def _load(self, version: V) -> T:
         raise NotImplementedError
 
-    def _fetch(self, version: Version) -> asyncio.Task[Opened]:
+    def _fetch(self, version: V) -> asyncio.Task[T]:
         key = self._key(version)
         task = self._in_flight.get(key)
         if task is None:
@@ -81,7 +84,7 @@ class WorkCache(Generic[Version, Opened]):
             task.add_done_callback(lambda done: self._on_loaded(key, done))
         return task
 
-    def _on_loaded(self, key: int, task: asyncio.Task[Opened]) -> None:
+    def _on_loaded(self, key: int, task: asyncio.Task[T]) -> None:
         if self._in_flight.get(key) is task:
             del self._in_flight[key]
         if task.cancelled():
