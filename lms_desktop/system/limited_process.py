@@ -174,7 +174,8 @@ class LimitedProcess:
 
     @property
     def is_alive(self) -> bool:
-        return self._process.poll() is None
+        """False once it has exited, or as soon as `close` has been called."""
+        return self.close.alive and self._process.poll() is None
 
     @property
     def pid(self) -> int:

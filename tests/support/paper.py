@@ -14,6 +14,7 @@ import random
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing
 from enum import Enum, auto
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -282,7 +283,7 @@ def bend(image: Image.Image, rng: random.Random, millimetres: float = 1.5) -> Im
     amount = millimetres * image.height / 297
     bands = np.linspace(0, image.height, 41).round().astype(int).tolist()
     mesh = []
-    for top, bottom in zip(bands, bands[1:], strict=False):
+    for top, bottom in pairwise(bands):
         quad: list[float] = []
         for x, y in ((0, top), (0, bottom), (image.width, bottom), (image.width, top)):
             shift = amount * math.sin(math.pi * y / image.height) ** 2

@@ -17,14 +17,27 @@ _RADIUS: Final = 8
 _HALF: Final = 15
 """Pixels from the centre of a bubble's patch to its edge."""
 _MAX_REACH: Final = 10
-"""How many pixels bent paper can move a ring."""
+_MAX_SHIFT: Final = 36
+"""How many pixels bent paper can move a group: relative to the nearest one, and in all."""
 _SECTORS: Final = 12
 _STROKE_INK: Final = 0.15
 """Lighter pixels may be print on the other side of the sheet."""
 
 _Y, _X = np.mgrid[-_HALF : _HALF + 1, -_HALF : _HALF + 1]
 _DISTANCE: Final = np.hypot(_X, _Y) / _RADIUS
-_SECTOR: Final = np.floor(np.arctan2(_Y, _X) / (2 * np.pi) * _SECTORS) % _SECTORS
+_ANGLE: Final = np.arctan2(_Y, _X)
+_SECTOR: Final = np.floor(_ANGLE / (2 * np.pi) * _SECTORS) % _SECTORS
+
+
+def _rim_weights() -> np.ndarray:
+    """Return weights of shape (pixels, `_SECTORS`) that average overlapping arcs of a ring."""
+    directions = np.arange(_SECTORS) * 2 * np.pi / _SECTORS
+    arcs = np.exp(6 * np.cos(_ANGLE.reshape(-1, 1) - directions))
+    weights: np.ndarray = arcs * (np.abs(_DISTANCE - 1) < 0.42).reshape(-1, 1)
+    return weights / np.sum(weights, axis=0)
+
+
+_RIM_WEIGHTS: Final = _rim_weights()
 
 
 class BubbleInk(NamedTuple):
@@ -33,10 +46,11 @@ class BubbleInk(NamedTuple):
     Attributes:
         inside: The mean ink within the ring.
         darkness: The ink of the darkest strokes there.
-        rim: The mean ink on and beside the ring, less that of an untouched ring.
+        rim: The mean ink on and beside the darkest part of the ring, less that of an untouched ring.
         outside: In how many of 12 directions there is a stroke in the clear zone around the ring.
+        exits: How many separate strokes those are.
         is_struck: A line crosses the whole clear zone.
-        is_found: The ring is where it should be, or ink covers it.
+        ring: The share of the ring that is where it should be, or that ink covers.
         noise: The standard deviation of one pixel of paper.
     """
 
@@ -44,9 +58,10 @@ class BubbleInk(NamedTuple):
     darkness: np.ndarray
     rim: np.ndarray
     outside: np.ndarray
+    exits: np.ndarray
     is_struck: np.ndarray
-    is_found: np.ndarray
-    noise: float
+    ring: np.ndarray
+    noise: np.ndarray
 
 
 def measure_bubbles(
@@ -54,12 +69,10 @@ def measure_bubbles(
 ) -> list[BubbleInk]:
     """Measure each group of a straightened page. All its rings have the same radius."""
     ink, centres = _ink_around(page, groups, pixels_per_unit)
-    shifts = _find_shifts(ink, centres)
-    patches = [_centred_patches(ink, points + shift) for points, shift in zip(centres, shifts, strict=True)]
-    everything = np.concatenate(patches)
-    plain_rim = float(np.percentile(_mean(everything, 0.7, 1.35), 30))
-    plain_ring = float(np.percentile(np.median(_sector_peaks(everything, 0.8, 1.2), axis=1), 30))
-    return [_measure(group, plain_rim, plain_ring) for group in patches]
+    rings = _follow_rings(_ring_scores(ink), centres)
+    measured = _measure(_patches(ink, np.concatenate(rings), _HALF))
+    starts = np.cumsum([len(points) for points in centres[:-1]], dtype=int)
+    return [BubbleInk(*fields) for fields in zip(*(np.split(field, starts) for field in measured), strict=True)]
 
 
 def _ink_around(
@@ -68,79 +81,93 @@ def _ink_around(
     """Return the ink of the part of the page that has bubbles, and each group's (x, y) indices into it."""
     centres = [np.array(group.centres) * pixels_per_unit for group in groups]
     scale = _RADIUS / (groups[0].radius * pixels_per_unit)
-    margin = (2 * _HALF + _MAX_REACH) / scale
+    margin = (_HALF + _MAX_REACH + _MAX_SHIFT + 2) / scale
     start = np.floor(np.concatenate(centres).min(0) - margin)
     end = np.ceil(np.concatenate(centres).max(0) + margin)
     size = np.round((end - start) * scale).astype(int)
     part = page.crop((*start, *end)).convert("L").resize(tuple(size), Image.Resampling.HAMMING)
     indices = [((points - start) * size / (end - start)).astype(int) for points in centres]
-    return measure_ink(part, 3 * _RADIUS + 3), indices
+    return measure_ink(part, 4 * _RADIUS + 3), indices
 
 
-def _patches(ink: np.ndarray, centres: np.ndarray, half: int) -> np.ndarray:
-    return np.stack([ink[y - half : y + half + 1, x - half : x + half + 1] for x, y in centres])
+def _patches(image: np.ndarray, centres: np.ndarray, half: int) -> np.ndarray:
+    return np.stack([image[y - half : y + half + 1, x - half : x + half + 1] for x, y in centres])
 
 
-def _ring_kernel() -> np.ndarray:
-    """Return a filter that responds to a ring or to the edge of a filled bubble, and ignores the inside."""
+def _ring_scores(ink: np.ndarray) -> np.ndarray:
+    """Return how much each pixel looks like the centre of a bubble: ink on a ring, and paper around it."""
     ring = np.exp(-(((_DISTANCE - 1) / 0.12) ** 2))
-    used = (_DISTANCE > 0.72) & (_DISTANCE < 1.5)
-    kernel: np.ndarray = np.where(used, ring - ring[used].mean(), 0).astype(np.float32)
-    return kernel
+    around = np.exp(-(((_DISTANCE - 1.35) / 0.15) ** 2))
+    kernel = (ring / ring.sum() - around / around.sum()).astype(np.float32)
+    size = [-(-side // 64) * 64 for side in ink.shape]  # other sizes are slow
+    scores = np.fft.irfft2(np.fft.rfft2(ink, size) * np.fft.rfft2(kernel, size), size)
+    return scores[_HALF:, _HALF:]
 
 
-_RING: Final = _ring_kernel()
+def _peak(scores: np.ndarray) -> np.ndarray:
+    """Return the (x, y) of a square's highest score, relative to its middle."""
+    row, column = np.unravel_index(scores.argmax(), scores.shape)
+    return np.array([column, row]) - len(scores) // 2
 
 
-def _find_shifts(ink: np.ndarray, centres: list[np.ndarray]) -> np.ndarray:
-    """Return how far each group is from its expected place, as (x, y) in pixels.
+def _follow_rings(scores: np.ndarray, centres: list[np.ndarray]) -> list[np.ndarray]:
+    """Return where each group's rings are, given where they would be on flat paper.
 
-    The search stops well short of the next ring, so that a group cannot snap onto its neighbour.
+    Paper bends smoothly, so each search starts from the shift of the nearest group that has been found. It
+    stops well short of the next ring, so that a group cannot snap onto its neighbour.
     """
-    points = np.concatenate(centres) @ (1, 1j)
-    distances = np.abs(points[:, None] - points)
-    spacing = distances[distances > 0].min(initial=np.inf)
-    reach = int(min(_MAX_REACH, 0.35 * spacing))
-    # The lower quartile is an empty ring even if most are marked, so that marks do not attract the search.
-    rings = np.stack([np.sort(_patches(ink, group, _HALF + reach), 0)[len(group) // 4] for group in centres])
-    size = rings.shape[1:]
-    scores = np.fft.irfft2(np.fft.rfft2(rings) * np.fft.rfft2(_RING, size).conj(), size)
-    scores = scores[:, : 2 * reach + 1, : 2 * reach + 1]
-    rows, columns = np.unravel_index(scores.reshape(len(centres), -1).argmax(1), scores.shape[1:])
-    return np.column_stack([columns, rows]) - reach
+    spacing = _distances(np.concatenate(centres)).min()
+    reach = int(min(_MAX_REACH, 0.3 * spacing))
+    distances = _distances(np.array([points.mean(0) for points in centres]))
+    shifts = {}
+    index = 0  # the first group is near a corner code
+    start = np.zeros(2, int)
+    while True:
+        step = _peak(_patches(scores, centres[index] + start, reach).sum(0))
+        shifts[index] = (start + step).clip(-_MAX_SHIFT, _MAX_SHIFT)
+        if len(shifts) == len(centres):
+            return [_refine(scores, points + shifts[number]) for number, points in enumerate(centres)]
+        distances[:, index] = np.inf
+        found = list(shifts)
+        nearest, index = divmod(int(distances[found].argmin()), len(centres))
+        start = shifts[found[nearest]]
 
 
-def _centred_patches(ink: np.ndarray, centres: np.ndarray) -> np.ndarray:
-    """Return each bubble's patch, moved by up to a pixel onto its own ring."""
-    candidates = np.lib.stride_tricks.sliding_window_view(
-        _patches(ink, centres, _HALF + 1), _RING.shape, (1, 2)
-    )
-    candidates = candidates.reshape(len(centres), -1, *_RING.shape)
-    best = np.tensordot(candidates, _RING).argmax(1)
-    patches: np.ndarray = candidates[np.arange(len(centres)), best]
-    return patches
+def _distances(points: np.ndarray) -> np.ndarray:
+    """Return the distance between each pair of different points, and infinity on the diagonal."""
+    positions = points @ (1, 1j)
+    distances: np.ndarray = np.abs(positions[:, None] - positions)
+    np.fill_diagonal(distances, np.inf)
+    return distances
 
 
-def _measure(patches: np.ndarray, plain_rim: float, plain_ring: float) -> BubbleInk:
+def _refine(scores: np.ndarray, centres: np.ndarray) -> np.ndarray:
+    """Move each bubble onto its own ring. The wider the group, the more the paper can bend within it."""
+    slack = min(1 + int(np.ptp(centres, axis=0).max()) // (15 * _RADIUS), _RADIUS // 2)
+    return centres + np.array([_peak(patch) for patch in _patches(scores, centres, slack)])
+
+
+def _measure(patches: np.ndarray) -> BubbleInk:
     noise = measure_noise(patches[:, _DISTANCE > 1.4])
-    stroke = max(_STROKE_INK, 5 * noise)
+    stroke = np.maximum(_STROKE_INK, 5 * noise)[:, None]
     inner = np.sort(patches[:, _DISTANCE < 0.68], axis=1)
+    outside = _sector_peaks(patches, 1.45, 1.75) > stroke
     far = _sector_peaks(patches, 1.6, 1.8) > stroke
-    on_ring = _sector_peaks(patches, 0.8, 1.2) > max(0.4 * plain_ring, 3 * noise, 0.04)
+    # At least a third of the rings are taken to be untouched. If not, all look fainter than they are.
+    ring = _sector_peaks(patches, 0.8, 1.2)
+    plain_ring = np.percentile(np.median(ring, axis=1), 30)
+    on_ring = ring > np.maximum(max(0.4 * plain_ring, 0.04), 3 * noise)[:, None]
+    rim = patches.reshape(len(patches), -1) @ _RIM_WEIGHTS
     return BubbleInk(
         inside=inner.mean(1),
-        darkness=inner[:, -len(inner.T) // 8 :].mean(1),
-        rim=_mean(patches, 0.7, 1.35) - plain_rim,
-        outside=(_sector_peaks(patches, 1.45, 1.75) > stroke).sum(1),
+        darkness=inner[:, -inner.shape[1] // 8 :].mean(1),
+        rim=rim.max(1) - np.percentile(rim.max(1), 30),
+        outside=outside.sum(1),
+        exits=(outside & ~np.roll(outside, 1, axis=1)).sum(1),
         is_struck=(far & np.roll(far, _SECTORS // 2, axis=1)).any(1),
-        is_found=on_ring.sum(1) >= _SECTORS - 2,
+        ring=on_ring.mean(1),
         noise=noise,
     )
-
-
-def _mean(patches: np.ndarray, inner: float, outer: float) -> np.ndarray:
-    means: np.ndarray = patches[:, (inner < _DISTANCE) & (outer > _DISTANCE)].mean(1)
-    return means
 
 
 def _sector_peaks(patches: np.ndarray, inner: float, outer: float) -> np.ndarray:

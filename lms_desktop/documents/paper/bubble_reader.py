@@ -14,12 +14,15 @@ from lms_desktop.assessment.paper.layout import BubbleGroup
 from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.documents.paper.bubble_ink import BubbleInk, measure_bubbles
 
-_TRACE: Final = 0.035
-"""The least mean ink that may be a mark."""
-_MIN_INK: Final = 0.11
+_TRACE: Final = 0.09
+"""The least darkness that may be a mark."""
+_RIM_TRACE: Final = 0.05
+_MIN_INK: Final = 0.07
 """The least mean ink of a clear mark: a fine tick."""
 _MIN_DARKNESS: Final = 0.27
 """Lighter marks look like erasures, or like print on the other side, even if the page has no others."""
+_MIN_RING: Final = 0.8
+"""With less of its ring, a bubble may be torn, covered or somewhere else."""
 _MIN_MARKS: Final = 3
 """How many marks show a student's habit."""
 
@@ -33,7 +36,7 @@ class _Habit(NamedTuple):
     max_outside: float
 
 
-_UNKNOWN_HABIT: Final = _Habit(min_inside=0.15, max_inside=np.inf, min_darkness=0.45, max_outside=1)
+_UNKNOWN_HABIT: Final = _Habit(min_inside=0.12, max_inside=np.inf, min_darkness=0.42, max_outside=2)
 
 
 def read_bubbles(
@@ -55,7 +58,7 @@ def read_bubbles(
         marked = ink.inside > 0.7 * habit.min_inside
         is_complete = marked.any() if group.is_single else marked.all()
         is_clear = (
-            ink.is_found.all()
+            (ink.ring > _MIN_RING).all()
             and not may_have_slipped
             and (is_complete or not is_bilevel)
             and (marked.sum() <= 1 or not group.is_single)
@@ -70,7 +73,7 @@ def _learn_habit(inks: Sequence[BubbleInk]) -> _Habit:
     marks = []
     for ink in inks:
         best = ink.inside.argmax()
-        if ink.inside[best] > _MIN_INK and ink.is_found[best]:
+        if ink.inside[best] > _MIN_INK and ink.ring[best] > _MIN_RING:
             marks.append((ink.inside[best], ink.darkness[best], ink.outside[best]))
     if len(marks) < _MIN_MARKS:
         return _UNKNOWN_HABIT
@@ -84,27 +87,31 @@ def _learn_habit(inks: Sequence[BubbleInk]) -> _Habit:
 
 
 def _is_clearly_marked(ink: BubbleInk, habit: _Habit) -> np.ndarray:
-    # Ticks and crosses overshoot the ring. Strokes that leave a filled bubble cross it out.
+    # Ticks and crosses overshoot the ring, and shading spills over on one side. Lines through it cross it out.
     is_filled = ink.inside > 0.65 * ink.darkness
+    is_contained = np.where(is_filled, (ink.exits <= 1) & (ink.outside <= 3), ink.outside <= habit.max_outside)
     is_clear: np.ndarray = (
         (ink.inside >= habit.min_inside)
         & (ink.inside <= habit.max_inside)
         & (ink.darkness >= habit.min_darkness)
-        & (ink.outside <= np.where(is_filled, 1, habit.max_outside))
+        & is_contained
         & ~ink.is_struck
     )
     return is_clear
 
 
 def _is_clearly_empty(ink: BubbleInk, marked: np.ndarray, is_single: bool) -> np.ndarray:
-    trace = _TRACE + ink.noise / 2
+    is_untouched = ink.darkness < _TRACE + 2 * ink.noise
+    max_rim = _RIM_TRACE + ink.noise
     max_outside = 0
-    if (
-        marked.any()
-    ):  # beside a mark, a much weaker trace is an erasure, and a short stroke is the mark's tail
-        trace = max(trace, (0.25 if is_single else 0.12) * ink.inside.max())
+    if marked.any():  # beside a mark, a much weaker one is an erasure, and a short stroke is the mark's tail
+        # If several may be marked, it must be weaker still, since it could be one more mark in light pencil.
+        max_inside = (0.25 if is_single else 0.15) * ink.inside[marked].min()
+        max_darkness = (0.5 if is_single else 0.22) * ink.darkness[marked].min()
+        is_untouched |= (ink.inside < max_inside) & (ink.darkness < max_darkness)
+        max_rim += ink.inside
         max_outside = 2
-    is_clear: np.ndarray = (ink.inside < trace) & (ink.rim < trace + _TRACE) & (ink.outside <= max_outside)
+    is_clear: np.ndarray = is_untouched & (ink.rim < max_rim) & (ink.outside <= max_outside)
     return is_clear
 
 
@@ -113,5 +120,5 @@ def _may_have_slipped(groups: Sequence[BubbleGroup], inks: Sequence[BubbleInk]) 
 
     In a grid, that shows only at its edge, as a missing row or column.
     """
-    lost_rings = sum(int((~ink.is_found).sum()) for ink in inks)
+    lost_rings = sum(int((ink.ring <= 0.5).sum()) for ink in inks)
     return lost_rings >= max(min(len(group.centres) for group in groups), 2)

@@ -14,6 +14,7 @@ from lms_desktop.documents.paper.ink import measure_ink
 CORNERS: Final = 4
 _MIN_CONTRAST: Final = 0.35
 """A fainter mirrored code is on the other side of the sheet."""
+_MAX_PIXELS_TO_ENLARGE: Final = 5_000_000
 _MAX_ERROR: Final = 0.12
 """How far a code's corners may be from where the mapping puts them, as a share of its side."""
 
@@ -28,6 +29,10 @@ class FoundCode(NamedTuple):
     page: PageCode
     corner: int
     outline: np.ndarray
+
+    @property
+    def side(self) -> float:
+        return float(np.linalg.norm(self.outline[1] - self.outline[0]))
 
 
 class PageLocation(NamedTuple):
@@ -47,15 +52,20 @@ class PageLocation(NamedTuple):
 
 
 def find_codes(grey: Image.Image) -> list[FoundCode]:
-    """Return our codes in an "L" image. It is filtered and searched again while fewer than four are found."""
-    found: list[FoundCode] = []
-    for image, binarizer in _attempts(grey):
-        for code in _decode(image, binarizer, grey.width / image.width):
-            is_known = any(_is_same(code, other) for other in found)
-            if not is_known and not _shows_through(code, grey):
-                found.append(code)
-        if len(found) >= CORNERS:
-            break
+    """Return our codes in an "L" image. Slower searches are tried only while some are missing."""
+    found = _search(grey, CORNERS - 1)
+    if len(found) != CORNERS - 1 or len({code.corner for code in found}) != len(found):
+        return found
+    # Opposite corners have indices that add up to 3, and the four form roughly a parallelogram.
+    centres = {code.corner: code.outline.mean(0) for code in found}
+    (missing,) = set(range(CORNERS)) - set(centres)
+    expected = sum(centres.values()) - 2 * centres[3 - missing]
+    reach = 4 * found[0].side
+    start = np.maximum(expected - reach, 0).astype(int)
+    end = np.minimum(expected + reach, grey.size).astype(int)
+    if (end - start).min() > found[0].side:
+        nearby = _search(grey.crop((*start, *end)), 1)
+        found += [code._replace(outline=code.outline + start) for code in nearby]
     return found
 
 
@@ -76,17 +86,26 @@ def box_outline(box: Box) -> np.ndarray:
     return unit_square * (box.width, box.height) + (box.left, box.top)
 
 
+def _search(grey: Image.Image, wanted: int) -> list[FoundCode]:
+    found: list[FoundCode] = []
+    for image, binarizer in _attempts(grey):
+        for code in _decode(image, binarizer, grey.width / image.width):
+            is_known = any(_is_same(code, other) for other in found)
+            if not is_known and not _shows_through(code, grey):
+                found.append(code)
+        if len(found) >= wanted:
+            break
+    return found
+
+
 def _attempts(grey: Image.Image) -> Iterator[tuple[Image.Image, zxingcpp.Binarizer]]:
     yield grey, zxingcpp.Binarizer.LocalAverage
-    smooth = grey.filter(ImageFilter.BoxBlur(1))  # for noise and dithering
-    yield smooth, zxingcpp.Binarizer.LocalAverage
-    window = max(grey.size) // 50 * 2 + 1
-    even = Image.fromarray(
-        (255 * (1 - measure_ink(grey, window))).clip(0, 255).astype(np.uint8)
-    )  # for shadows
-    yield even, zxingcpp.Binarizer.GlobalHistogram
-    larger = even.resize((grey.width * 3 // 2, grey.height * 3 // 2), Image.Resampling.BILINEAR)
-    yield larger.filter(ImageFilter.UnsharpMask(3, 200, 0)), zxingcpp.Binarizer.LocalAverage  # for blur
+    yield grey.filter(ImageFilter.BoxBlur(1)), zxingcpp.Binarizer.LocalAverage  # for noise and dithering
+    even = Image.fromarray((255 * (1 - measure_ink(grey, 81))).clip(0, 255).astype(np.uint8))
+    yield even, zxingcpp.Binarizer.GlobalHistogram  # for shadows
+    if grey.width * grey.height < _MAX_PIXELS_TO_ENLARGE:
+        larger = even.resize((grey.width * 3 // 2, grey.height * 3 // 2), Image.Resampling.BILINEAR)
+        yield larger.filter(ImageFilter.UnsharpMask(3, 200, 0)), zxingcpp.Binarizer.LocalAverage  # for blur
 
 
 def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> Iterator[FoundCode]:
@@ -97,29 +116,22 @@ def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> 
         if parsed := PageCode.parse(barcode.text):
             position = barcode.position
             points = (position.top_left, position.top_right, position.bottom_right, position.bottom_left)
-            outline = np.array([(point.x, point.y) for point in points], float)
-            yield FoundCode(*parsed, scale * _in_printed_order(outline, barcode, image))
+            outline = scale * np.array([(point.x, point.y) for point in points], float)
+            yield FoundCode(*parsed, outline[[0, 3, 2, 1]] if _is_transposed(barcode) else outline)
 
 
-def _in_printed_order(outline: np.ndarray, barcode: zxingcpp.Barcode, image: Image.Image) -> np.ndarray:
+def _is_transposed(barcode: zxingcpp.Barcode) -> bool:
     """zxing-cpp exchanges two corners of a mirrored code without saying so. Compare it with the original."""
+    seen = np.asarray(barcode.to_image(scale=1, add_quiet_zones=False)) == 0
     details = barcode.extra
-    original = segno.make_qr(
-        barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False
-    )
+    original = segno.make_qr(barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False)
     is_dark = np.array(original.matrix, bool)
-    quad = outline[[0, 3, 2, 1]].ravel().tolist()
-    modules = np.asarray(
-        image.transform(is_dark.shape, Image.Transform.QUAD, quad, Image.Resampling.BILINEAR)
-    )
-    is_transposed = modules[is_dark.T].mean() < modules[is_dark].mean()
-    return outline[[0, 3, 2, 1]] if is_transposed else outline
+    return seen.shape == is_dark.shape and bool((seen == is_dark.T).sum() > (seen == is_dark).sum())
 
 
 def _is_same(code: FoundCode, other: FoundCode) -> bool:
     distance = np.linalg.norm(code.outline.mean(0) - other.outline.mean(0))
-    side = np.linalg.norm(code.outline[1] - code.outline[0])
-    return (code.page, code.corner) == (other.page, other.corner) and bool(distance < side)
+    return (code.page, code.corner) == (other.page, other.corner) and bool(distance < code.side)
 
 
 def _is_mirrored(code: FoundCode) -> bool:

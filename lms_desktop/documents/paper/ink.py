@@ -30,9 +30,10 @@ def measure_ink(grey: Image.Image, window: int) -> np.ndarray:
     return ink
 
 
-def measure_noise(ink: np.ndarray) -> float:
-    """Return the standard deviation of the paper, from the side of the distribution that has no ink."""
-    return max(-float(np.percentile(ink, 10)) / 1.28, 0)
+def measure_noise(ink: np.ndarray) -> np.ndarray:
+    """Return the paper's standard deviation along the last axis, from the lightest pixels, which have no ink."""
+    noise: np.ndarray = -np.percentile(ink, 10, axis=-1) / 1.28  # a normal distribution's 10th percentile
+    return noise.clip(0)
 
 
 def is_blank(grey: Image.Image) -> bool:
@@ -44,7 +45,7 @@ def is_blank(grey: Image.Image) -> bool:
     ink = measure_ink(small, 61)[margin:-margin, margin:-margin]
     if not ink.size:
         return False
-    inked = ink > max(0.04, 5 * measure_noise(ink[::4, ::4]))
+    inked = ink > np.maximum(0.04, 5 * measure_noise(ink[::4, ::4].ravel()))
     return int(inked.sum()) <= _MAX_DUST_PIXELS
 
 

@@ -57,7 +57,7 @@ def _shared_process() -> LimitedProcess:
 def _call(request: PageImageRequest) -> bytes:
     result: bytes | None = None
     with _lock:
-        if not (_shared_process().close.alive and _shared_process().is_alive):
+        if not _shared_process().is_alive:
             _shared_process.cache_clear()
         with suppress(ResourceLimitError, msgspec.DecodeError):
             response = _shared_process().call(msgspec.msgpack.encode(request))

@@ -66,7 +66,7 @@ def _search(decoded: DecodedPage) -> _SearchedPage:
 
 def _needs_detail(searched: _SearchedPage) -> bool:
     """Return whether codes are missing, or the page is a small part of a photo."""
-    if len(searched.codes) < CORNERS:
+    if len(searched.codes) < CORNERS - 1:
         return bool(searched.codes) or not is_blank(searched.grey)
     centres = np.array([code.outline.mean(0) for code in searched.codes])
     return bool(np.ptp(centres, axis=0).prod() < PAGE_PIXELS / 2)

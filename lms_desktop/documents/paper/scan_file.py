@@ -93,11 +93,10 @@ class ScanFile:
                 opened = self._start()
             except ResourceLimitError:
                 opened = "damaged"
-        if isinstance(opened, str):
-            raise self._error(opened)
-        if opened > MAX_SCAN_PAGES:
-            raise self._error("large")
-        return opened
+        if isinstance(opened, int) and opened <= MAX_SCAN_PAGES:
+            return opened
+        self.close()
+        raise self._error("large" if isinstance(opened, int) else opened)
 
     def digest(self, index: int) -> bytes:
         """Return 32 bytes that identify a 0-based page of this file, without reading the page.
@@ -144,7 +143,7 @@ class ScanFile:
         return opened
 
     def _read(self, index: int, layouts: tuple[PrintLayout, ...]) -> ReadPageResult | None:
-        if self._process is None or not self._process.close.alive:
+        if self._process is None or not self._process.is_alive:
             self._start()
         if layouts != self._sent_layouts:
             self._call(UseLayoutsRequest(layouts), None)

@@ -1,12 +1,13 @@
 """Decodes the pages of scanners' PDFs and of image files, in the scan subprocess.
 
-PDF pages are rendered, not extracted: scanners split a page into layers and use JBIG2 and CCITT compression.
+A PDF page is rendered unless it is one JPEG, because scanners can split a page into layers.
 """
 
 import math
 from contextlib import closing
 from typing import Final, NamedTuple
 
+import numpy as np
 import pypdfium2
 from PIL import Image, UnidentifiedImageError
 from pypdfium2 import raw
@@ -20,7 +21,9 @@ PAGE_PIXELS: Final = 2_200_000
 """A4 at 150 dpi."""
 DETAIL_PIXELS: Final = 9_000_000
 """A4 at 300 dpi."""
+_MAX_DECODED_PIXELS: Final = 17_000_000
 _SAMPLE_PIXELS: Final = 100_000
+_BILEVEL_FILTERS: Final = frozenset({"CCITTFaxDecode", "JBIG2Decode"})
 _PAGES_PER_OPENING: Final = 25
 """PDFium keeps each stream that it has read until the document is closed."""
 
@@ -49,18 +52,33 @@ class PdfScan:
         self.page_count = len(self._document)
 
     def decode(self, index: int, pixels: int) -> DecodedPage:
-        """Render a page in about this many pixels. Phones' PDFs have arbitrary page sizes."""
+        """Decode a page in at most a few times this many pixels, whatever its size in points."""
         self._decoded_pages += 1
         if self._decoded_pages % _PAGES_PER_OPENING == 0:
             self._document.close()
             self._document = pypdfium2.PdfDocument(self._data)
         with closing(self._document[index]) as page:
-            sizes = [image.get_px_size() for image in page.get_objects([raw.FPDF_PAGEOBJ_IMAGE])]
-            source_pixels = max((width * height for width, height in sizes), default=0)
-            area = page.get_width() * page.get_height()
-            sample = page.render(math.sqrt(_SAMPLE_PIXELS / area), no_smoothimage=True).to_pil()
-            image = page.render(math.sqrt(pixels / area), grayscale=not _has_colour(sample)).to_pil()
-            return DecodedPage(image, _is_bilevel(sample), source_pixels > 1.5 * pixels)
+            image = _sole_jpeg(page)
+            return self._render(page, pixels) if image is None else _reduce(image, pixels)
+
+    def _render(self, page: pypdfium2.PdfPage, pixels: int) -> DecodedPage:
+        parts = list(page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]))
+        area = page.get_width() * page.get_height()
+        sample = page.render(math.sqrt(_SAMPLE_PIXELS / area), no_smoothimage=True).to_pil()
+        if sample.convert("L").getextrema() == (255, 255):
+            self._require_intact(parts)
+        image = page.render(math.sqrt(pixels / area), grayscale=not _has_colour(sample)).to_pil()
+        filters = {name for part in parts for name in part.get_filters(skip_simple=True)}
+        is_bilevel = (bool(filters) and filters <= _BILEVEL_FILTERS) or _is_bilevel(sample)
+        source_pixels = max((math.prod(part.get_px_size()) for part in parts), default=0)
+        return DecodedPage(image, is_bilevel, source_pixels > 1.5 * pixels)
+
+    def _require_intact(self, parts: list[pypdfium2.PdfImage]) -> None:
+        """PDFium silently leaves out an image that is damaged or missing. That page is not blank."""
+        for part in parts:
+            part.get_bitmap()
+        if not parts and not raw.FPDF_DocumentHasValidCrossReferenceTable(self._document):
+            raise pypdfium2.PdfiumError("An empty page of a damaged file")
 
 
 class ImageScan:
@@ -71,14 +89,11 @@ class ImageScan:
         self.page_count = count_image_pages(open_image(data, FORMATS))
 
     def decode(self, index: int, pixels: int) -> DecodedPage:
-        """Decode a page, upright according to its EXIF data, in at most this many pixels."""
+        """Decode a page, upright according to its EXIF data, in at most a few times this many pixels."""
         source = open_image(self._data, FORMATS)
         source.seek(index)
-        is_reduced = source.width * source.height > 1.5 * pixels
-        full = normalize_image(source, DETAIL_PIXELS)
-        sample = shrink_to(full, _SAMPLE_PIXELS, Image.Resampling.NEAREST)
-        image = full if _has_colour(sample) else full.convert("L")
-        return DecodedPage(shrink_to(image, pixels), source.mode == "1" or _is_bilevel(sample), is_reduced)
+        decoded = _reduce(normalize_image(source, _MAX_DECODED_PIXELS), pixels)
+        return decoded._replace(is_bilevel=decoded.is_bilevel or source.mode == "1")
 
 
 def open_scan(data: bytes) -> PdfScan | ImageScan | ScanProblem:
@@ -106,14 +121,36 @@ def shrink_to(
     return image.resize((math.ceil(image.width * scale), math.ceil(image.height * scale)), resampling)
 
 
+def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
+    """Return the JPEG that fills a page, if it has nothing else. That is four times faster than rendering."""
+    if raw.FPDFPage_CountObjects(page) != 1 or raw.FPDFPage_GetAnnotCount(page):
+        return None
+    part = next(page.get_objects())
+    if not isinstance(part, pypdfium2.PdfImage) or part.get_filters(skip_simple=True) != ["DCTDecode"]:
+        return None
+    left, bottom, right, top = page.get_bbox()
+    if not np.allclose(part.get_matrix().get(), (right - left, 0, 0, top - bottom, left, bottom), atol=1):
+        return None
+    image: Image.Image = part.get_bitmap().to_pil()
+    return image.convert("L" if image.mode == "L" else "RGB").rotate(-page.get_rotation(), expand=True)
+
+
+def _reduce(image: Image.Image, pixels: int) -> DecodedPage:
+    """Shrink by a whole factor, which is fast, to not much less than this many pixels."""
+    sample = shrink_to(image, _SAMPLE_PIXELS, Image.Resampling.NEAREST)
+    factor = max(int(math.sqrt(image.width * image.height / pixels) + 0.1), 1)
+    reduced = image.reduce(factor).convert("RGB" if _has_colour(sample) else "L")
+    return DecodedPage(reduced, _is_bilevel(sample), is_reduced=factor > 1)
+
+
 def _has_colour(sample: Image.Image) -> bool:
-    red, green, blue = (band.tobytes() for band in sample.split()[:3])
-    return not red == green == blue
+    return len({band.tobytes() for band in sample.split()}) > 1
 
 
 def _is_bilevel(sample: Image.Image) -> bool:
     """Return whether pixels that were sampled without smoothing lack the greys at the edges of print."""
-    histogram = sample.convert("L").histogram()
-    black = sum(histogram[:48])
-    grey = sum(histogram[48:208])
-    return grey < 0.1 * black
+    levels = np.asarray(sample.convert("L"))
+    is_black = levels < 48
+    is_grey = ~is_black & (levels < 208)
+    edges = np.count_nonzero(is_black[1:] != is_black[:-1])  # unlike an area, this ignores a dark table
+    return bool(np.count_nonzero(is_grey) < 0.1 * edges)

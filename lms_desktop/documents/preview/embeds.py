@@ -47,7 +47,7 @@ class _SharedProcess:
         if self._idle_timer is not None:
             self._idle_timer.cancel()
             self._idle_timer.join()
-        if self._process is None or not self._process.close.alive or not self._process.is_alive:
+        if self._process is None or not self._process.is_alive:
             self._process = LimitedProcess("openfile", PREVIEW_LIMITS)
         response = self._process.call(request)
         self._idle_timer = threading.Timer(IDLE_TIMEOUT_S, self._process.close)

@@ -211,7 +211,7 @@ def test_preloaded_file_is_reused_or_closed(view: FileView, run: Runner) -> None
     run.until(lambda: view._preloaded[1].done())
     document, _opened = view._preloaded[1].result()
     view.close_file()
-    run.until(lambda: document._process is None or not document._process.is_alive)
+    run.until(lambda: document._process is None or document._process._process.poll() is not None)
 
 
 def test_html_file_switches_between_page_and_source(view: FileView, run: Runner) -> None:
