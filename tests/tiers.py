@@ -16,6 +16,8 @@ INTEGRATION_PATHS = (
     "client/test_node_client.py",
     "client/test_signed_checkpoint.py",
     "client/tutor/",
+    "documents/paper/test_bubble_reader.py",
+    "documents/paper/test_scan_file.py",
     "documents/test_annotated_export.py",
     "documents/test_office.py",
     "documents/test_preview_content.py",

@@ -34,6 +34,7 @@ NAMES = (
     "links",
     "llm",
     "llm_memory",
+    "paper",
     "relevance",
     "rush",
     "safety",
@@ -49,7 +50,7 @@ def main() -> int:
     parser.add_argument("--quick", action="store_true", help="finish within 50 s (links: two minutes)")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
-    parser.add_argument("--folder", type=Path, help="the data to use (answers, attention, checking)")
+    parser.add_argument("--folder", type=Path, help="the data to use (answers, attention, checking, paper)")
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
         "--against-python",

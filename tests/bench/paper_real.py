@@ -79,11 +79,11 @@ def omr_checker_sheets(repository: Path) -> Iterator[RealSheet]:
         yield RealSheet(path, image, centres, radius * pitch, list(map(_positions, result[4 : 4 + rows])))
 
 
-def read_real_sheet(sheet: RealSheet) -> tuple[BubbleReading, ...]:
-    """Return our reading of each question."""
+def read_real_sheet(sheet: RealSheet) -> tuple[tuple[BubbleReading, ...], bool]:
+    """Return our reading of each question, and whether the scan is black and white."""
     page, groups = rearrange(sheet)
     is_bilevel = ImageScan(sheet.path.read_bytes()).decode(0, PAGE_PIXELS).is_bilevel
-    return read_bubbles(page, groups, 1, is_bilevel=is_bilevel)
+    return read_bubbles(page, groups, 1, is_bilevel=is_bilevel), is_bilevel
 
 
 def rearrange(sheet: RealSheet) -> tuple[Image.Image, list[BubbleGroup]]:
@@ -121,11 +121,13 @@ def _interpolate(corners: np.ndarray, shares: np.ndarray) -> np.ndarray:
 
 
 def _cut_out(sheet: RealSheet, centres: np.ndarray) -> np.ndarray:
-    """Return each bubble centred on its ring, with the paper's brightness at 1, and without its neighbours."""
+    """Return each bubble centred on its ring, with paper at 1, and without its neighbours."""
     side = 2 * (HALF + SEARCH)
     reach = sheet.radius * side / 2 / RADIUS
     boxes = [(x - reach, y - reach, x + reach, y + reach) for x, y in centres]
-    wide = np.array([sheet.image.resize((side, side), Image.Resampling.BILINEAR, box) for box in boxes], float)
+    wide = np.array(
+        [sheet.image.resize((side, side), Image.Resampling.BILINEAR, box) for box in boxes], float
+    )
     ring = (np.abs(_DISTANCE - 1) < 0.1) * 1.0
     gap = (np.abs(_DISTANCE - 1.3) < 0.1) * 1.0
     kernel = np.fft.rfft2(gap / gap.sum() - ring / ring.sum(), (side, side))

@@ -46,7 +46,9 @@ def low_resolution(page: Image.Image, rng: random.Random) -> bytes:
 
 
 def blurred(page: Image.Image, rng: random.Random) -> bytes:
-    return image_file(add_noise(scan(page, rng).filter(ImageFilter.GaussianBlur(rng.uniform(1.5, 2.5))), rng, 3))
+    return image_file(
+        add_noise(scan(page, rng).filter(ImageFilter.GaussianBlur(rng.uniform(1.5, 2.5))), rng, 3)
+    )
 
 
 def noisy(page: Image.Image, rng: random.Random) -> bytes:
@@ -82,7 +84,9 @@ def streaked(page: Image.Image, rng: random.Random) -> bytes:
 
 
 def thin_paper(page: Image.Image, rng: random.Random) -> bytes:
-    return greyscale(show_through(page, ImageOps.mirror(page).rotate(2, translate=(25, 15), fillcolor=255)), rng)
+    return greyscale(
+        show_through(page, ImageOps.mirror(page).rotate(2, translate=(25, 15), fillcolor=255)), rng
+    )
 
 
 DEGRADATIONS: tuple[Degradation, ...] = (

@@ -8,6 +8,7 @@
 Images are in mode "L" unless stated. Writing and scanning a page takes about 0.15 s of CPU time.
 """
 
+import asyncio
 import io
 import math
 import random
@@ -21,7 +22,13 @@ import numpy as np
 import pypdfium2
 from PIL import Image, ImageChops, ImageDraw, ImageFilter, ImageOps
 
+from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.paper.layout import Box, BubbleGroup, PageCode, PrintedPage, PrintLayout
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, build_quiz
+from lms_desktop.assessment.types.multiple_choice import MultipleChoice
+from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.documents.paper.printing import CopyToPrint, PrintedTest, PrintOptions, print_quiz
+from tests.support.quiz_items import answers
 
 Stroke = list[tuple[float, float]]
 """Points in radii from a bubble's centre."""
@@ -159,6 +166,21 @@ class Pen:
         image.paste(_to_image(np.asarray(image.crop(area)) * (1 - cover * grain * darkness)), area)
 
 
+def print_bubble_test(questions: int, copies: int = 1, *, answer_sheet: bool = False) -> PrintedTest:
+    """Print questions with four options. Every fifth allows several, and every fourth is a column."""
+    bank = {}
+    for number in range(questions):
+        padding = " is the name of this one" * 2 if number % 4 == 3 else ""
+        options = {
+            f"{name}{padding}": 100 * (name == "Mars") for name in ("Venus", "Earth", "Mars", "Saturn")
+        }
+        kind = MultipleChoice if number % 5 == 4 else SingleChoice
+        bank[number] = QuizItem("Which planet is red?", kind(answers(**options)), 100)
+    key = build_quiz(QuizPlan(tuple(map(FixedQuestion, bank)), QuizSettings()), bank, b"secret")
+    names = [CopyToPrint(f"Student {number}", number.to_bytes(2)) for number in range(copies)]
+    return asyncio.run(print_quiz("Planets", PrintOptions(answer_sheet=answer_sheet), names, key))
+
+
 def render_pages(pdf: bytes, dpi: int = 150) -> Iterator[Image.Image]:
     """Yield the pages as a printer would put them on paper."""
     with closing(pypdfium2.PdfDocument(pdf)) as document:
@@ -235,7 +257,8 @@ def _answer(
 
 def scan(image: Image.Image, rng: random.Random, *, skew: float = 1.5, noise: float = 3) -> Image.Image:
     """Pass a page through a sheet feeder, with a skew of up to `skew` degrees. `noise` is in grey levels."""
-    offset = (rng.uniform(-0.008, 0.008) * image.width, rng.uniform(-0.008, 0.008) * image.width)
+    slip = image.width // 125
+    offset = (rng.randint(-slip, slip), rng.randint(-slip, slip))
     fed = image.rotate(rng.uniform(-skew, skew), Image.Resampling.BILINEAR, translate=offset, fillcolor=255)
     black = rng.uniform(10, 40)
     white = rng.uniform(232, 255)

@@ -34,7 +34,8 @@ def _rim_weights() -> np.ndarray:
     directions = np.arange(_SECTORS) * 2 * np.pi / _SECTORS
     arcs = np.exp(6 * np.cos(_ANGLE.reshape(-1, 1) - directions))
     weights: np.ndarray = arcs * (np.abs(_DISTANCE - 1) < 0.42).reshape(-1, 1)
-    return weights / np.sum(weights, axis=0)
+    weights /= weights.sum(0)
+    return weights
 
 
 _RIM_WEIGHTS: Final = _rim_weights()
@@ -72,7 +73,9 @@ def measure_bubbles(
     rings = _follow_rings(_ring_scores(ink), centres)
     measured = _measure(_patches(ink, np.concatenate(rings), _HALF))
     starts = np.cumsum([len(points) for points in centres[:-1]], dtype=int)
-    return [BubbleInk(*fields) for fields in zip(*(np.split(field, starts) for field in measured), strict=True)]
+    return [
+        BubbleInk(*fields) for fields in zip(*(np.split(field, starts) for field in measured), strict=True)
+    ]
 
 
 def _ink_around(
@@ -144,7 +147,8 @@ def _distances(points: np.ndarray) -> np.ndarray:
 def _refine(scores: np.ndarray, centres: np.ndarray) -> np.ndarray:
     """Move each bubble onto its own ring. The wider the group, the more the paper can bend within it."""
     slack = min(1 + int(np.ptp(centres, axis=0).max()) // (15 * _RADIUS), _RADIUS // 2)
-    return centres + np.array([_peak(patch) for patch in _patches(scores, centres, slack)])
+    refined: np.ndarray = centres + [_peak(patch) for patch in _patches(scores, centres, slack)]
+    return refined
 
 
 def _measure(patches: np.ndarray) -> BubbleInk:

@@ -52,7 +52,7 @@ def read_bubbles(
         return ()
     inks = measure_bubbles(page, groups, pixels_per_unit)
     habit = _learn_habit(inks)
-    may_have_slipped = _may_have_slipped(groups, inks)
+    may_have_slipped = _may_have_slipped(inks)
     readings = []
     for group, ink in zip(groups, inks, strict=True):
         marked = ink.inside > 0.7 * habit.min_inside
@@ -87,9 +87,11 @@ def _learn_habit(inks: Sequence[BubbleInk]) -> _Habit:
 
 
 def _is_clearly_marked(ink: BubbleInk, habit: _Habit) -> np.ndarray:
-    # Ticks and crosses overshoot the ring, and shading spills over on one side. Lines through it cross it out.
+    # Ticks and crosses overshoot the ring, and shading spills over on one side. Lines through it cancel it.
     is_filled = ink.inside > 0.65 * ink.darkness
-    is_contained = np.where(is_filled, (ink.exits <= 1) & (ink.outside <= 3), ink.outside <= habit.max_outside)
+    is_contained = np.where(
+        is_filled, (ink.exits <= 1) & (ink.outside <= 3), ink.outside <= habit.max_outside
+    )
     is_clear: np.ndarray = (
         (ink.inside >= habit.min_inside)
         & (ink.inside <= habit.max_inside)
@@ -115,10 +117,14 @@ def _is_clearly_empty(ink: BubbleInk, marked: np.ndarray, is_single: bool) -> np
     return is_clear
 
 
-def _may_have_slipped(groups: Sequence[BubbleGroup], inks: Sequence[BubbleInk]) -> bool:
-    """Return whether bent paper may have put rings where their neighbours should be.
+def _may_have_slipped(inks: Sequence[BubbleInk]) -> bool:
+    """Return whether bent or folded paper may have put questions where their neighbours should be.
 
-    In a grid, that shows only at its edge, as a missing row or column.
+    In a grid, that shows only at its edge, as a question that lacks a ring and has no clean one. Bold print can
+    resemble a ring that was scribbled on.
     """
-    lost_rings = sum(int((ink.ring <= 0.5).sum()) for ink in inks)
-    return lost_rings >= max(min(len(group.centres) for group in groups), 2)
+    for ink in inks:
+        has_ring = ink.ring > _MIN_RING
+        if not has_ring.all() and not (has_ring & (ink.outside <= 1)).any():
+            return True
+    return False

@@ -1,7 +1,7 @@
 """Finds a page's corner codes in a scan, and from them the mapping from the printed page to the scan."""
 
 from collections.abc import Iterator, Sequence
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 import segno
@@ -12,6 +12,7 @@ from lms_desktop.assessment.paper.layout import Box, PageCode, PrintedPage
 from lms_desktop.documents.paper.ink import measure_ink
 
 CORNERS: Final = 4
+_FORMATS: Final = zxingcpp.BarcodeFormats(zxingcpp.BarcodeFormat.QRCode)
 _MIN_CONTRAST: Final = 0.35
 """A fainter mirrored code is on the other side of the sheet."""
 _MAX_PIXELS_TO_ENLARGE: Final = 5_000_000
@@ -110,7 +111,7 @@ def _attempts(grey: Image.Image) -> Iterator[tuple[Image.Image, zxingcpp.Binariz
 
 def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> Iterator[FoundCode]:
     barcodes = zxingcpp.read_barcodes(
-        image, zxingcpp.BarcodeFormat.QRCode, try_downscale=False, try_invert=False, binarizer=binarizer
+        image, _FORMATS, try_downscale=False, try_invert=False, binarizer=binarizer
     )
     for barcode in barcodes:
         if parsed := PageCode.parse(barcode.text):
@@ -123,8 +124,10 @@ def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> 
 def _is_transposed(barcode: zxingcpp.Barcode) -> bool:
     """zxing-cpp exchanges two corners of a mirrored code without saying so. Compare it with the original."""
     seen = np.asarray(barcode.to_image(scale=1, add_quiet_zones=False)) == 0
-    details = barcode.extra
-    original = segno.make_qr(barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False)
+    details: Any = barcode.extra
+    original = segno.make_qr(
+        barcode.text, error=details["ECLevel"], mask=details["DataMask"], boost_error=False
+    )
     is_dark = np.array(original.matrix, bool)
     return seen.shape == is_dark.shape and bool((seen == is_dark.T).sum() > (seen == is_dark).sum())
 
@@ -170,5 +173,6 @@ def _fit_similarity(source: np.ndarray, target: np.ndarray, is_mirrored: bool) -
 
 
 def _project(homography: np.ndarray, points: np.ndarray) -> np.ndarray:
-    projected: np.ndarray = np.column_stack([points, np.ones(len(points))]) @ homography.T
-    return projected[:, :2] / projected[:, 2:]
+    homogeneous = np.column_stack([points, np.ones(len(points))]) @ homography.T
+    projected: np.ndarray = homogeneous[:, :2] / homogeneous[:, 2:]
+    return projected

@@ -31,7 +31,7 @@ def measure_ink(grey: Image.Image, window: int) -> np.ndarray:
 
 
 def measure_noise(ink: np.ndarray) -> np.ndarray:
-    """Return the paper's standard deviation along the last axis, from the lightest pixels, which have no ink."""
+    """Return the paper's standard deviation along the last axis, from the pixels that have no ink."""
     noise: np.ndarray = -np.percentile(ink, 10, axis=-1) / 1.28  # a normal distribution's 10th percentile
     return noise.clip(0)
 
@@ -70,7 +70,8 @@ def _clean_columns(pixels: np.ndarray) -> np.ndarray:
     around = np.median(np.lib.stride_tricks.sliding_window_view(padded, _STREAK_WINDOW), axis=1)
     clean = np.flatnonzero(around - brightness < _STREAK_CONTRAST)
     nearest = np.interp(np.arange(len(brightness)), clean, np.arange(len(clean))).round().astype(int)
-    return clean[nearest]
+    columns: np.ndarray = clean[nearest]
+    return columns
 
 
 def _square_filter(pixels: np.ndarray, side: int, extreme: np.ufunc) -> np.ndarray:

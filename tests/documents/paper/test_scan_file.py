@@ -1,0 +1,353 @@
+"""Reading files of scans through the real subprocess."""
+
+import io
+import random
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import numpy as np
+import psutil
+import pypdf
+import pypdfium2
+import pytest
+from msgspec.structs import replace
+from PIL import ExifTags, Image, ImageDraw, ImageFilter, ImageOps
+
+from lms_desktop.assessment.paper.layout import Box, PrintLayout
+from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem
+from lms_desktop.documents.paper.page_images import PageImage, compose_pdf, crop_page, make_thumbnail
+from lms_desktop.documents.paper.printing import PrintedTest
+from lms_desktop.documents.paper.scan_file import MAX_SCAN_PAGES, ScanFile, ScannedPage
+from lms_desktop.errors import UserFacingError
+from lms_desktop.system.limited_process import LimitedProcess, ProcessCancelledError
+from tests.documents.test_preview_content import HEIC
+from tests.support.paper import (
+    Mark,
+    Pen,
+    WrittenPage,
+    add_streak,
+    black_and_white,
+    image_file,
+    photograph,
+    scan,
+    scanner_pdf,
+    show_through,
+    tear_corners,
+    write_copies,
+)
+
+A4 = (1240, 1754)
+SMALL = image_file(Image.linear_gradient("L").resize((60, 80)))
+
+
+@pytest.fixture
+def rng() -> random.Random:
+    return random.Random(1)
+
+
+@pytest.fixture
+def layout(question_paper: PrintedTest) -> PrintLayout:
+    return question_paper.layout
+
+
+@pytest.fixture
+def pages(question_paper: PrintedTest) -> list[WrittenPage]:
+    return write_copies(
+        question_paper.copies,
+        question_paper.layout,
+        seed=1,
+        choose=lambda code, group: [(code.copy + group.question) % 4],
+        habit=Mark.FILLED,
+    )
+
+
+def read(data: bytes, *layouts: PrintLayout) -> list[ScannedPage]:
+    with closing(ScanFile(data, "scan")) as file:
+        return [file.read_page(index, layouts) for index in range(file.open())]
+
+
+def problems(scanned: Sequence[ScannedPage]) -> list[PageProblem]:
+    return [page.reading.problem for page in scanned]
+
+
+def decode(jpeg: bytes) -> Image.Image:
+    return Image.open(io.BytesIO(jpeg), formats=["JPEG"])
+
+
+def assert_read(scanned: ScannedPage, page: WrittenPage) -> None:
+    assert scanned.reading.code == page.code
+    assert scanned.reading.bubbles == tuple(BubbleReading(marked, False) for marked in page.intended)
+    assert_straightened(scanned, page)
+
+
+def assert_straightened(scanned: ScannedPage, page: WrittenPage) -> None:
+    image = decode(scanned.image)
+    assert scanned.reading.is_straightened
+    assert image.size == A4
+    assert likeness(image, page.image) > 0.6
+
+
+def likeness(first: Image.Image, second: Image.Image) -> float:
+    """Return the correlation of their edges, which ignores shadows."""
+    small = (image.convert("L").resize((124, 175)).crop((4, 4, 120, 171)) for image in (first, second))
+    return float(np.corrcoef([np.diff(np.asarray(image, float)).ravel() for image in small])[0, 1])
+
+
+ACCIDENTS: dict[str, Callable[[Image.Image, random.Random], Image.Image]] = {
+    "upside down": lambda image, rng: scan(image, rng).rotate(180),
+    "sideways and skewed": lambda image, rng: scan(ImageOps.expand(image, 50, 255), rng, skew=6).rotate(
+        90, expand=True
+    ),
+    "mirrored": lambda image, rng: ImageOps.mirror(scan(image, rng)),
+    "100 dpi": lambda image, rng: scan(image, rng).resize((827, 1169)),
+    "blurred": lambda image, rng: scan(image, rng).filter(ImageFilter.GaussianBlur(1.8)),
+    "fitted to Letter": lambda image, rng: scan(ImageOps.pad(image, (1275, 1650), color=255), rng),
+    "torn": lambda image, rng: scan(tear_corners(image, 0), rng),
+    "streaked": lambda image, rng: add_streak(add_streak(scan(image, rng, skew=0), 170), 178),
+    "photo": photograph,
+}
+
+
+@pytest.mark.parametrize("accident", ACCIDENTS)
+def test_a_degraded_page_is_identified_straightened_and_read(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random, accident: str
+) -> None:
+    (scanned,) = read(scanner_pdf([ACCIDENTS[accident](pages[1].image, rng)]), layout)
+    assert_read(scanned, pages[1])
+    assert not scanned.reading.is_bilevel
+    assert max(decode(scanned.thumbnail).size) == 320
+
+
+def test_a_page_that_is_a_small_part_of_a_photo_is_read_in_colour(
+    pages: list[WrittenPage], layout: PrintLayout
+) -> None:
+    photo = Image.new("RGB", (3000, 4000), (20, 10, 10))
+    photo.paste(pages[0].image.resize((1000, 1414)), (900, 1200))
+    (scanned,) = read(image_file(photo), layout)
+    assert_read(scanned, pages[0])
+    assert decode(scanned.image).mode == "RGB"
+
+
+def test_a_pdf_that_is_not_one_jpeg_per_page_is_rendered(
+    question_paper: PrintedTest, pages: list[WrittenPage], layout: PrintLayout
+) -> None:
+    """Scanners' mixed raster PDFs have layers too, and some phones use a point for each pixel."""
+    writer = pypdf.PdfWriter(io.BytesIO(scanner_pdf([Image.new("L", (100, 141), 240)], dpi=2)))
+    layer = pypdf.PdfReader(io.BytesIO(question_paper.copies)).pages[1]
+    writer.pages[0].merge_transformed_page(layer, pypdf.Transformation().scale(6))
+    writer.pages[0].rotate(90)
+    writer.write(output := io.BytesIO())
+    (scanned,) = read(output.getvalue(), layout)
+    assert scanned.reading.code == pages[1].code
+    assert set(scanned.reading.bubbles) == {BubbleReading((), False)}
+
+
+@pytest.mark.parametrize("kind", ["CCITT", "halftone", "TIFF", "JPEG"])
+def test_black_and_white_scans_are_recognised(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random, kind: str
+) -> None:
+    images = [black_and_white(scan(page.image, rng), dither=kind == "halftone") for page in pages]
+    if kind == "TIFF":
+        data = image_file(images[0], "TIFF", save_all=True, append_images=images[1:], compression="group4")
+    else:
+        data = scanner_pdf([image.convert("L") for image in images] if kind == "JPEG" else images)
+    for scanned, page in zip(read(data, layout), pages, strict=True):
+        assert scanned.reading.code == page.code
+        assert scanned.reading.is_bilevel
+        assert tuple(bubble.marked for bubble in scanned.reading.bubbles) == page.intended
+
+
+@pytest.mark.parametrize("torn", [(2, 3), (0, 1, 2)])
+def test_a_scan_with_too_few_codes_is_identified_but_flagged(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random, torn: tuple[int, ...]
+) -> None:
+    (scanned,) = read(image_file(scan(tear_corners(pages[1].image, *torn), rng)), layout)
+    assert scanned.reading.code == pages[1].code
+    assert scanned.reading.is_straightened
+    assert [bubble.needs_review for bubble in scanned.reading.bubbles] == [True] * 8
+
+
+def test_a_photo_with_too_few_codes_is_turned_upright_but_kept_whole(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
+) -> None:
+    photo = photograph(tear_corners(pages[0].image, 0, 1, 3), rng, size=1700, tilt=0.06)
+    (scanned,) = read(image_file(photo.rotate(90, expand=True)), layout)
+    assert scanned.reading.code == pages[0].code
+    assert not scanned.reading.is_straightened
+    assert likeness(decode(scanned.image), photo) > 0.9
+
+
+def test_pages_that_are_not_identified_say_why_and_keep_their_images(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
+) -> None:
+    def beside(first: Image.Image, second: Image.Image) -> Image.Image:
+        return Image.fromarray(np.hstack([np.asarray(first), np.asarray(second)]))
+
+    blank = Image.new("L", A4, 255)
+    faint = blank.copy()
+    Pen(rng).scribble(faint, layout.copies[0].pages[0], Box(2_000, 3_000, 600, 300), darkness=0.15)
+    dusty = blank.copy()
+    ImageDraw.Draw(dusty).circle((500, 500), 1.5, 0)
+    expected = [
+        (beside(pages[0].image, pages[1].image), PageProblem.SEVERAL_PAGES),
+        (beside(pages[0].image, pages[0].image), PageProblem.SEVERAL_PAGES),
+        (tear_corners(pages[0].image, 0, 1, 2, 3), PageProblem.NO_CODE),
+        (faint, PageProblem.NO_CODE),
+        (show_through(blank, pages[0].image, strength=0.25), PageProblem.NO_CODE),
+        (Image.new("L", A4, 0), PageProblem.NO_CODE),
+        (dusty, PageProblem.BLANK),
+    ]
+    scanned = read(scanner_pdf([scan(image, rng, skew=0) for image, _problem in expected]), layout)
+    assert problems(scanned) == [problem for _image, problem in expected]
+    assert all(page.reading.code is None and decode(page.image).width > 1_000 for page in scanned)
+
+
+def test_a_page_belongs_only_to_a_run_that_printed_it(pages: list[WrittenPage], layout: PrintLayout) -> None:
+    other = replace(layout, run="0" * 10)
+    shorter = replace(layout, copies=layout.copies[:1])
+    with closing(ScanFile(image_file(pages[1].image, "PNG"), "page.png")) as file:
+        file.open()
+        scanned = [file.read_page(0, layouts) for layouts in ([other], [other, layout], [shorter], [])]
+    assert [page.reading.code for page in scanned] == [None, pages[1].code, None, None]
+    assert scanned[0].reading.problem == PageProblem.OTHER_TEST
+
+
+def test_a_photo_without_codes_is_upright_bounded_and_without_metadata() -> None:
+    exif = Image.Exif()
+    exif[ExifTags.Base.Orientation] = 6
+    exif[ExifTags.Base.Artist] = "SECRET"
+    photo = Image.linear_gradient("L").resize((3200, 2400))
+    (scanned,) = read(image_file(photo, exif=exif, comment="SECRET"))
+    image = decode(scanned.image)
+    assert image.width < image.height < 1_800
+    assert np.asarray(image)[:, 0].mean() > 200
+    assert b"SECRET" not in scanned.image + scanned.thumbnail
+
+
+def test_an_iphone_photo_is_decoded() -> None:
+    (scanned,) = read(HEIC)
+    assert decode(scanned.image).size == (64, 32)
+
+
+def test_digests_tell_blank_pages_apart_and_survive_renaming() -> None:
+    blank = Image.new("1", (60, 80), 1)
+    first = read(scanner_pdf([blank] * 2))
+    second = read(scanner_pdf([blank] * 3))
+    assert problems(first) == [PageProblem.BLANK] * 2
+    assert len({page.digest for page in first + second}) == 5
+    assert ScanFile(scanner_pdf([blank] * 2), "renamed.pdf").digest(1) == first[1].digest
+
+
+def empty_pdf(pages: int, password: str = "") -> bytes:
+    writer = pypdf.PdfWriter()
+    for _page in range(pages):
+        writer.add_blank_page(595, 842)
+    if password:
+        writer.encrypt(password)
+    writer.write(output := io.BytesIO())
+    return output.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("make", "message"),
+    [
+        (lambda: b"", "not a scan"),
+        (lambda: b"PK\x03\x04 a document", "not a scan"),
+        (lambda: empty_pdf(1)[:100], "damaged"),
+        (lambda: empty_pdf(1, "secret"), "password"),
+        (lambda: empty_pdf(MAX_SCAN_PAGES + 1), "too large"),
+        (lambda: b"P5 20000 20000 255\n", "too large"),
+    ],
+    ids=["empty", "zip", "truncated", "password", "pages", "pixels"],
+)
+def test_a_file_that_cannot_be_opened_is_named_with_a_remedy(make: Callable[[], bytes], message: str) -> None:
+    with pytest.raises(UserFacingError, match=message) as raised:
+        ScanFile(make(), "class 7.pdf").open()
+    assert raised.value.location == "class 7.pdf"
+    assert raised.value.hint
+
+
+@pytest.mark.parametrize("has_margin", [False, True], ids=["extracted", "rendered"])
+def test_a_damaged_page_is_unreadable_rather_than_blank(has_margin: bool) -> None:
+    writer = pypdf.PdfWriter(io.BytesIO(compose_pdf([PageImage(SMALL)] * 3)))
+    if has_margin:
+        writer.pages[1].mediabox.right += 100
+    writer.write(output := io.BytesIO())
+    before, first, second, third = output.getvalue().split(SMALL)
+    data = b"".join((before, SMALL, first, bytes(len(SMALL)), second, SMALL, third))
+    scanned = read(data)
+    assert problems(scanned) == [PageProblem.NO_CODE, PageProblem.UNREADABLE, PageProblem.NO_CODE]
+    assert scanned[1].image == b""
+
+
+def test_a_crash_costs_one_page_and_layouts_are_sent_once_per_subprocess(
+    pages: list[WrittenPage], layout: PrintLayout, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    requests: list[bytes] = []
+    call = LimitedProcess.call
+
+    def crash_once(process: LimitedProcess, request: bytes) -> bytes:
+        requests.append(request)
+        if sum(b"ReadPageRequest" in sent for sent in requests) == 2 and b"ReadPageRequest" in request:
+            psutil.Process(process.pid).kill()
+        return call(process, request)
+
+    monkeypatch.setattr(LimitedProcess, "call", crash_once)
+    scanned = read(scanner_pdf([page.image for page in pages * 2]), layout)
+    assert [page.reading.code for page in scanned] == [pages[0].code, None, pages[0].code, pages[1].code]
+    assert scanned[1].reading.problem == PageProblem.UNREADABLE
+    assert sum(b"UseLayoutsRequest" in request for request in requests) == 2
+
+
+def test_closing_cancels_reading_in_another_thread() -> None:
+    file = ScanFile(SMALL, "page.jpg")
+    file.open()
+
+    def read_until_cancelled() -> None:
+        while True:
+            assert file.read_page(0, []).image
+
+    with ThreadPoolExecutor() as pool:
+        reading = pool.submit(read_until_cancelled)
+        file.close()
+        assert isinstance(reading.exception(timeout=60), ProcessCancelledError)
+
+
+def test_a_thousand_pages_are_read_in_order_from_a_file_of_several_parts() -> None:
+    last = image_file(Image.new("L", (80, 60), 30)) + bytes(20_000_000)
+    source = pypdf.PdfReader(io.BytesIO(compose_pdf([PageImage(SMALL), PageImage(last)])))
+    writer = pypdf.PdfWriter()
+    for index in [0] * 999 + [1]:
+        writer.add_page(source.pages[index])
+    writer.write(output := io.BytesIO())
+    with closing(ScanFile(output.getvalue(), "year.pdf")) as file:
+        assert file.open() == 1_000
+        sizes = [decode(file.read_page(index, []).image).size for index in range(940, 1_000)]
+    assert sizes == [(60, 80)] * 59 + [(80, 60)]
+
+
+def test_composing_keeps_each_jpeg_with_its_size_and_rotation() -> None:
+    pdf = compose_pdf([PageImage(SMALL, size=(612, 792)), PageImage(SMALL, quarter_turns=1)])
+    assert pdf.count(SMALL) == 2
+    with closing(pypdfium2.PdfDocument(pdf)) as document:
+        assert [page.get_size() for page in document] == [(612, 792), (842, 631.5)]
+        turned = np.asarray(document[1].render(0.1, grayscale=True).to_pil())
+        assert turned[:, 1].mean() > 200 > 50 > turned[:, -2].mean()
+    imported = np.asarray(decode(read(pdf)[1].image))
+    assert imported[:, 1].mean() > 200 > 50 > imported[:, -2].mean()
+
+
+def test_a_crop_shows_its_box_and_stops_at_the_edge_of_the_page(layout: PrintLayout) -> None:
+    page = layout.copies[0].pages[0]
+    image = Image.new("L", A4, 255)
+    image.paste(0, (1_000, 500, 1_240, 600))
+    crop = decode(crop_page(image_file(image), Box(4_800, 2_400, 5_000, 480), page))
+    assert crop.size == (240, 100)
+    assert np.asarray(crop).mean() < 5
+
+
+def test_a_damaged_image_is_reported_and_the_next_one_is_shown() -> None:
+    with pytest.raises(UserFacingError, match="cannot be shown"):
+        make_thumbnail(b"not a JPEG")
+    assert decode(make_thumbnail(image_file(Image.new("L", A4)))).size == (226, 320)
