@@ -66,12 +66,12 @@ class BubbleInk(NamedTuple):
 
 
 def measure_bubbles(
-    page: Image.Image, groups: Sequence[BubbleGroup], pixels_per_unit: float
+    page: Image.Image, groups: Sequence[BubbleGroup], pixels_per_unit: float, gain: float
 ) -> list[BubbleInk]:
-    """Measure each group of a straightened page. All its rings have the same radius."""
+    """Measure each group of a straightened page, whose rings have one radius. Ink is multiplied by `gain`."""
     ink, centres = _ink_around(page, groups, pixels_per_unit)
     rings = _follow_rings(_ring_scores(ink), centres)
-    measured = _measure(_patches(ink, np.concatenate(rings), _HALF))
+    measured = _measure(gain * _patches(ink, np.concatenate(rings), _HALF))
     starts = np.cumsum([len(points) for points in centres[:-1]], dtype=int)
     return [
         BubbleInk(*fields) for fields in zip(*(np.split(field, starts) for field in measured), strict=True)

@@ -14,6 +14,8 @@ from lms_desktop.assessment.paper.layout import BubbleGroup
 from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.documents.paper.bubble_ink import BubbleInk, measure_bubbles
 
+_USUAL_CONTRAST: Final = 0.8
+"""The ink of black print in a good scan, which the other values assume."""
 _TRACE: Final = 0.09
 """The least darkness that may be a mark."""
 _RIM_TRACE: Final = 0.05
@@ -40,17 +42,23 @@ _UNKNOWN_HABIT: Final = _Habit(min_inside=0.12, max_inside=np.inf, min_darkness=
 
 
 def read_bubbles(
-    page: Image.Image, groups: Sequence[BubbleGroup], pixels_per_unit: float, *, is_bilevel: bool
+    page: Image.Image,
+    groups: Sequence[BubbleGroup],
+    pixels_per_unit: float,
+    *,
+    is_bilevel: bool,
+    contrast: float = 1,
 ) -> tuple[BubbleReading, ...]:
     """Return a reading for each group of a straightened page.
 
     Args:
         pixels_per_unit: The image's scale, relative to the groups' coordinates.
         is_bilevel: The scan is black and white, so an empty bubble may have had light pencil in it.
+        contrast: The ink of black print, from 0 to 1. A pale scan weakens the marks by as much.
     """
     if not groups:
         return ()
-    inks = measure_bubbles(page, groups, pixels_per_unit)
+    inks = measure_bubbles(page, groups, pixels_per_unit, gain=max(_USUAL_CONTRAST / max(contrast, 0.2), 1))
     habit = _learn_habit(inks)
     may_have_slipped = _may_have_slipped(inks)
     readings = []
@@ -120,8 +128,8 @@ def _is_clearly_empty(ink: BubbleInk, marked: np.ndarray, is_single: bool) -> np
 def _may_have_slipped(inks: Sequence[BubbleInk]) -> bool:
     """Return whether bent or folded paper may have put questions where their neighbours should be.
 
-    In a grid, that shows only at its edge, as a question that lacks a ring and has no clean one. Bold print can
-    resemble a ring that was scribbled on.
+    In a grid, that shows only at its edge, as a question that lacks a ring and has no clean one. Bold print
+    can resemble a ring that was scribbled on.
     """
     for ink in inks:
         has_ring = ink.ring > _MIN_RING

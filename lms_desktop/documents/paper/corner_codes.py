@@ -41,11 +41,11 @@ class PageLocation(NamedTuple):
 
     Attributes:
         homography: Shape (3, 3). Maps the layout's coordinates to pixels.
-        is_exact: At least three codes agree on it. Otherwise it can be millimetres out, or more in a photo.
+        is_confirmed: Several codes agree on it. With fewer than three, it ignores perspective.
     """
 
     homography: np.ndarray
-    is_exact: bool
+    is_confirmed: bool
 
     def project(self, points: np.ndarray) -> np.ndarray:
         """Map points of shape (n, 2) to pixels."""
@@ -75,10 +75,20 @@ def locate_page(codes: Sequence[FoundCode], page: PrintedPage) -> PageLocation:
     printed = np.concatenate([box_outline(page.corners[code.corner]) for code in codes])
     scanned = np.concatenate([code.outline for code in codes])
     if len(codes) < CORNERS - 1:
-        return PageLocation(_fit_similarity(printed, scanned, _is_mirrored(codes[0])), is_exact=False)
-    homography = _fit_homography(printed, scanned)
+        homography = _fit_similarity(printed, scanned, _is_mirrored(codes[0]))
+    else:
+        homography = _fit_homography(printed, scanned)
     errors = np.linalg.norm(_project(np.linalg.inv(homography), scanned) - printed, axis=1)
-    return PageLocation(homography, bool(errors.max() < _MAX_ERROR * page.corners[0].width))
+    return PageLocation(
+        homography, len(codes) > 1 and bool(errors.max() < _MAX_ERROR * page.corners[0].width)
+    )
+
+
+def measure_contrast(code: FoundCode, grey: Image.Image) -> float:
+    """Return the share of light that the code's black print seems to absorb."""
+    pixels = np.asarray(grey.crop((*code.outline.min(0), *code.outline.max(0))))
+    dark, light = np.percentile(pixels, (10, 90))
+    return float(1 - dark / max(light, 1))
 
 
 def box_outline(box: Box) -> np.ndarray:
@@ -142,11 +152,7 @@ def _is_mirrored(code: FoundCode) -> bool:
 
 
 def _shows_through(code: FoundCode, grey: Image.Image) -> bool:
-    if not _is_mirrored(code):
-        return False
-    pixels = np.asarray(grey.crop((*code.outline.min(0), *code.outline.max(0))))
-    dark, light = np.percentile(pixels, (10, 90))
-    return bool(light - dark < _MIN_CONTRAST * light)
+    return _is_mirrored(code) and measure_contrast(code, grey) < _MIN_CONTRAST
 
 
 def _fit_homography(source: np.ndarray, target: np.ndarray) -> np.ndarray:

@@ -17,6 +17,7 @@ from lms_desktop.documents.paper.corner_codes import (
     box_outline,
     find_codes,
     locate_page,
+    measure_contrast,
 )
 from lms_desktop.documents.paper.ink import is_blank, remove_streaks
 from lms_desktop.documents.paper.jpeg_pages import encode_jpeg, shrink_jpeg
@@ -88,10 +89,12 @@ def _read_identified(searched: _SearchedPage, page: PrintedPage) -> tuple[PageRe
     location = locate_page(searched.codes, page)
     image = _straighten(original, location, page)
     grey = image if searched.grey is original else _straighten(searched.grey, location, page)
-    bubbles = read_bubbles(grey, page.bubbles, PIXELS_PER_UNIT, is_bilevel=is_bilevel)
-    if not location.is_exact:
+    contrast = max(measure_contrast(code, searched.grey) for code in searched.codes)
+    bubbles = read_bubbles(grey, page.bubbles, PIXELS_PER_UNIT, is_bilevel=is_bilevel, contrast=contrast)
+    knows_perspective = location.is_confirmed and len(searched.codes) >= CORNERS - 1
+    is_straightened = knows_perspective or _fills_scan(location, page, original)
+    if not (is_straightened and location.is_confirmed):
         bubbles = tuple(BubbleReading(bubble.marked, needs_review=True) for bubble in bubbles)
-    is_straightened = location.is_exact or _fills_scan(location, page, original)
     if not is_straightened:  # straightening could cut off part of the page
         image = _turn_upright(shrink_to(original, PAGE_PIXELS), searched.codes[0])
     reading = PageReading(
@@ -108,7 +111,8 @@ def _fills_scan(location: PageLocation, page: PrintedPage, scan: Image.Image) ->
     """Return whether the page's corners are near the scan's, as they are from a scanner."""
     frame = box_outline(Box(0, 0, scan.width, scan.height))
     distances = np.linalg.norm(_page_outline(location, page)[:, None] - frame, axis=2)
-    return bool(distances.min(axis=1).max() < 0.04 * max(scan.size))
+    # A4 and Letter differ by 6% in height.
+    return bool(distances.min(axis=1).max() < 0.08 * max(scan.size))
 
 
 def _turn_upright(image: Image.Image, code: FoundCode) -> Image.Image:

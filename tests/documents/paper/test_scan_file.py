@@ -103,6 +103,8 @@ ACCIDENTS: dict[str, Callable[[Image.Image, random.Random], Image.Image]] = {
     "100 dpi": lambda image, rng: scan(image, rng).resize((827, 1169)),
     "blurred": lambda image, rng: scan(image, rng).filter(ImageFilter.GaussianBlur(1.8)),
     "fitted to Letter": lambda image, rng: scan(ImageOps.pad(image, (1275, 1650), color=255), rng),
+    "cut off by Letter paper": lambda image, rng: scan(image.crop((0, 0, 1240, 1650)), rng),
+    "pale": lambda image, rng: scan(image.point(lambda level: 170 + level / 3), rng, noise=1),
     "torn": lambda image, rng: scan(tear_corners(image, 0), rng),
     "streaked": lambda image, rng: add_streak(add_streak(scan(image, rng, skew=0), 170), 178),
     "photo": photograph,
@@ -158,11 +160,10 @@ def test_black_and_white_scans_are_recognised(
         assert tuple(bubble.marked for bubble in scanned.reading.bubbles) == page.intended
 
 
-@pytest.mark.parametrize("torn", [(2, 3), (0, 1, 2)])
-def test_a_scan_with_too_few_codes_is_identified_but_flagged(
-    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random, torn: tuple[int, ...]
+def test_a_scan_with_one_code_is_identified_but_flagged(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
 ) -> None:
-    (scanned,) = read(image_file(scan(tear_corners(pages[1].image, *torn), rng)), layout)
+    (scanned,) = read(image_file(scan(tear_corners(pages[1].image, 0, 1, 2), rng)), layout)
     assert scanned.reading.code == pages[1].code
     assert scanned.reading.is_straightened
     assert [bubble.needs_review for bubble in scanned.reading.bubbles] == [True] * 8
@@ -171,10 +172,11 @@ def test_a_scan_with_too_few_codes_is_identified_but_flagged(
 def test_a_photo_with_too_few_codes_is_turned_upright_but_kept_whole(
     pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
 ) -> None:
-    photo = photograph(tear_corners(pages[0].image, 0, 1, 3), rng, size=1700, tilt=0.06)
+    photo = photograph(tear_corners(pages[0].image, 0, 1), rng, size=1700, tilt=0.1)
     (scanned,) = read(image_file(photo.rotate(90, expand=True)), layout)
     assert scanned.reading.code == pages[0].code
     assert not scanned.reading.is_straightened
+    assert [bubble.needs_review for bubble in scanned.reading.bubbles] == [True] * 8
     assert likeness(decode(scanned.image), photo) > 0.9
 
 
