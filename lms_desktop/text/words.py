@@ -21,6 +21,11 @@ def read_resource_lines(name: str) -> tuple[str, ...]:
     return tuple(line for line in text.splitlines() if line and not line.startswith("#"))
 
 
+def natural_key(text: str) -> str:
+    """Return a sort key that ignores case, and puts "Unit 2" before "Unit 10"."""
+    return re.sub(r"\d+", lambda number: number[0].zfill(6), text.casefold())
+
+
 def split_words(text: str) -> list[str]:
     """Return a text's lowercase words and numbers."""
     spaced = CJK_RUN.sub(lambda run: f" {' '.join(map(''.join, pairwise(run[0])))} ", text.lower())

@@ -12,6 +12,7 @@ import os
 import tempfile
 from pathlib import Path
 
+from tests.screens.paper_pile import paper_pile_screens
 from tests.screens.paper_printing import paper_printing_screens
 from tests.screens.plan import plan_screens
 from tests.screens.rubrics import rubric_screens
@@ -544,6 +545,7 @@ async def capture_all(
                 await script_grading_screens(camera, school)
                 await report_card_screens(camera, school)
                 await paper_printing_screens(camera, school)
+                await paper_pile_screens(camera, school)
                 paths += camera.taken
         finally:
             await asyncio.to_thread(school.close)

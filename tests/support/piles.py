@@ -12,10 +12,13 @@ from lms_desktop.assessment.paper.layout import (
     PrintLayout,
 )
 from lms_desktop.assessment.paper.readings import BubbleReading, PageReading
+from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.paper.pile import Pile, load_pile
 from lms_desktop.client.paper.print_runs import save_print_run
 from lms_desktop.client.paper.staging import PageSource, PageStager
 from lms_desktop.client.session import Session
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType
+from lms_desktop.school.deadlines import DAY
 from tests.support.scripts import NO_CODE, page_jpeg
 
 RUN = "TESTRUN001"
@@ -56,3 +59,10 @@ async def add_scans(
     await stager.finish()
     pile = await load_pile(staff, course=course, assignment=assignment)
     return pile, [source.page for source in sources]
+
+
+async def add_paper_test(staff: Session, course: int, title: str = "Class test") -> int:
+    """Publish an assignment on paper, and return its ID."""
+    due = await staff.now_ms() + DAY
+    content = Assignment(title, "", None, due, staff.zone, 2000, submission_type=SubmissionType.PAPER)
+    return (await add_assignment(staff, course=course, content=content, paths=())).record_id

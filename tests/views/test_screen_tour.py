@@ -146,6 +146,7 @@ async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> No
     await capture.quiz_result_screens(inspector, school)
     await capture.paper_scoring_screens(inspector, school)
     await capture.discussion_screens(inspector, school)
+    await capture.paper_pile_screens(inspector, school)
     await capture.report_card_screens(inspector, school)
 
 

@@ -28,11 +28,16 @@ from lms_desktop.school.paper.placements import (
     PageEdit,
     PageState,
     PileEdit,
+    PlacementRow,
 )
 from lms_desktop.school.paper.scans import LostPage
 from lms_desktop.school.records import RecordRow
 
 _STACK_ID_BITS: Final = 62
+
+
+class PagesChangedError(InvalidInputError):
+    """A change cannot be undone, because it is no longer the last one to its pages."""
 
 
 async def assign_pages(session: Session, pile: Pile, pages: Sequence[int], student: int) -> Pile:
@@ -81,6 +86,17 @@ async def split_pages(session: Session, pile: Pile, pages: Sequence[int], pages_
 async def reorder_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
     """Put all the pages of one student or stack in this order."""
     return await _edit(session, pile, [PageEdit(page, rank=rank) for rank, page in enumerate(pages, 1)])
+
+
+async def shift_pages(
+    session: Session, pile: Pile, script: Collection[int], pages: Collection[int], step: int
+) -> Pile:
+    """Move some of the pages of one student or stack one place earlier (-1) or later (1)."""
+    order = [page for page in pile.pages if page in script][::-step]
+    for at in range(1, len(order)):
+        if order[at] in pages and order[at - 1] not in pages:
+            order.insert(at - 1, order.pop(at))
+    return await reorder_pages(session, pile, order[::-step])
 
 
 async def rotate_pages(session: Session, pile: Pile, pages: Collection[int], quarter_turns: int) -> Pile:
@@ -146,13 +162,51 @@ async def accept_missing(
     return await reload_pile(session, pile)
 
 
-async def mark_absent(session: Session, pile: Pile, student: int, *, is_absent: bool = True) -> Pile:
+async def mark_absent(session: Session, pile: Pile, *students: int, is_absent: bool = True) -> Pile:
     """Like `set_absent`, which teaching assistants may also use for their own students."""
     await require_online(session)
-    await set_absent(
-        session, course=pile.course, assignment=pile.assignment, student=student, is_absent=is_absent
-    )
+    for student in students:
+        await set_absent(
+            session, course=pile.course, assignment=pile.assignment, student=student, is_absent=is_absent
+        )
     return await reload_pile(session, pile)
+
+
+def placements_of(pile: Pile, pages: Collection[int]) -> list[PlacementRow]:
+    """Return the placements of those pages that the pile has, for `revert_pages`."""
+    return [pile.pages[page].placement for page in dict.fromkeys(pages) if page in pile.pages]
+
+
+async def revert_pages(
+    session: Session, pile: Pile, before: Sequence[PlacementRow], after: Sequence[PlacementRow]
+) -> Pile:
+    """Undo a change, given its pages' placements before and after it.
+
+    Raises:
+        PagesChangedError: Someone has changed one of the pages since.
+    """
+    pile = await reload_pile(session, pile)
+    if placements_of(pile, [placement.page for placement in before]) != list(after):
+        raise PagesChangedError(
+            _("This cannot be undone, because the pages have changed since."),
+            hint=_("A colleague may be sorting them too. Check where they are now."),
+        )
+    edits = [
+        PageEdit(
+            old.page,
+            student=old.student,
+            stack=old.stack,
+            rank=old.rank,
+            quarter_turns=old.quarter_turns,
+            code=old.code,
+            is_extra=old.is_extra,
+            state=old.state,
+            clears_code=old.code is None,
+        )
+        for old in before
+        if old not in after
+    ]
+    return await _edit(session, pile, edits)
 
 
 async def confirm_scripts(session: Session, pile: Pile, student: int | None = None) -> Pile:

@@ -26,33 +26,65 @@ class ScanProgress:
 
 
 @dataclass(slots=True)
-class ScanImportReport:
-    """What an import did.
+class ScanFileReport:
+    """What an import did with one file.
 
     Attributes:
         added: The number of new pages.
         known: The number of pages that had been imported before, and were skipped.
-        bilevel: How many of the new pages have bubbles and are black and white, which loses light pencil.
-        unreadable: The file name and 1-based number of each page that could not be decoded.
-        failed: Why whole files could not be opened. Each error's `location` is the file's name.
-        is_stopped: The user stopped it before the last page.
+        bilevel: How many of the new pages are black and white, which loses light pencil.
+        unreadable: The 1-based numbers of the pages that could not be decoded.
+        error: Why the file could not be opened. Its `location` is the file's name.
     """
 
+    name: str
     added: int = 0
     known: int = 0
     bilevel: int = 0
-    unreadable: list[tuple[str, int]] = field(default_factory=list)
-    failed: list[UserFacingError] = field(default_factory=list)
+    unreadable: list[int] = field(default_factory=list)
+    error: UserFacingError | None = None
+
+
+@dataclass(slots=True)
+class ScanImportReport:
+    """What an import did. Its properties combine those of its `files`.
+
+    Attributes:
+        is_stopped: The user stopped it before the last page.
+    """
+
+    files: list[ScanFileReport] = field(default_factory=list)
     is_stopped: bool = False
 
+    @property
+    def added(self) -> int:
+        return sum(file.added for file in self.files)
 
-async def import_scans(
+    @property
+    def known(self) -> int:
+        return sum(file.known for file in self.files)
+
+    @property
+    def bilevel(self) -> int:
+        return sum(file.bilevel for file in self.files)
+
+    @property
+    def unreadable(self) -> list[tuple[str, int]]:
+        return [(file.name, page) for file in self.files for page in file.unreadable]
+
+    @property
+    def failed(self) -> list[UserFacingError]:
+        return [file.error for file in self.files if file.error is not None]
+
+
+async def import_scans(  # noqa: PLR0913
     session: Session,
     paths: Sequence[Path],
     *,
     course: int,
     assignment: int,
     pages_per_student: int | None = None,
+    report: ScanImportReport | None = None,
     on_progress: Callable[[ScanProgress], None] = lambda progress: None,
     should_stop: Callable[[], bool] = lambda: False,
 ) -> ScanImportReport:
@@ -63,6 +95,7 @@ async def import_scans(
 
     Args:
         pages_per_student: Splits pages without codes into stacks, counting through the files in this order.
+        report: Is filled as the import proceeds, so that the caller has it even after an error.
         should_stop: Asked before each page. Unlike cancelling the task, stopping returns a report.
 
     Raises:
@@ -71,7 +104,9 @@ async def import_scans(
         NodeRequestError: The node's disk is full.
     """
     stager = await PageStager.start(session, course=course, assignment=assignment)
-    importer = _ScanImporter(stager, pages_per_student, on_progress, should_stop)
+    importer = _ScanImporter(
+        stager, report or ScanImportReport(), pages_per_student, on_progress, should_stop
+    )
     for file_index, path in enumerate(paths):
         if not importer.report.is_stopped:
             await importer.import_file(file_index, path)
@@ -83,11 +118,12 @@ class _ScanImporter:
     def __init__(
         self,
         stager: PageStager,
+        report: ScanImportReport,
         pages_per_student: int | None,
         on_progress: Callable[[ScanProgress], None],
         should_stop: Callable[[], bool],
     ) -> None:
-        self.report = ScanImportReport()
+        self.report = report
         self._stager = stager
         self._pages_per_student = pages_per_student
         self._on_progress = on_progress
@@ -96,24 +132,29 @@ class _ScanImporter:
         self._stack = 0
         self._files: set[bytes] = set()
 
+    @property
+    def _file_report(self) -> ScanFileReport:
+        return self.report.files[-1]
+
     async def import_file(self, file_index: int, path: Path) -> None:
+        self.report.files.append(ScanFileReport(path.name))
         try:
             data = await asyncio.to_thread(_read_file, path)
         except UserFacingError as error:
-            self.report.failed.append(error)
+            self._file_report.error = error
             return
         with closing(ScanFile(data, path.name)) as scan:
             try:
                 total = await asyncio.to_thread(scan.open)
             except UserFacingError as error:
-                self.report.failed.append(error)
+                self._file_report.error = error
                 return
             await self._import_pages(scan, file_index, total)
 
     async def _import_pages(self, scan: ScanFile, file_index: int, total: int) -> None:
         file = await asyncio.to_thread(scan.digest, 0)
         if file in self._files:  # A second copy of a photo must not shift the split.
-            self.report.known += total
+            self._file_report.known += total
             return
         self._files.add(file)
         for index in range(total):
@@ -132,16 +173,16 @@ class _ScanImporter:
         if self._pages_per_student and source.sequence % self._pages_per_student == 0:
             self._stack = source.page
         if self._stager.has(source):
-            self.report.known += 1
+            self._file_report.known += 1
             return
         page = await asyncio.to_thread(scan.read_page, source.index, self._stager.layouts)
         if page.reading.problem is PageProblem.UNREADABLE:
-            self.report.unreadable.append((scan.name, source.index + 1))
+            self._file_report.unreadable.append(source.index + 1)
             return
         await self._stager.add(source, page.reading, page.image, page.thumbnail, stack=self._stack)
-        self.report.added += 1
-        if page.reading.is_bilevel and page.reading.bubbles:
-            self.report.bilevel += 1
+        self._file_report.added += 1
+        if page.reading.is_bilevel and page.reading.problem is not PageProblem.BLANK:
+            self._file_report.bilevel += 1
 
 
 def _read_file(path: Path) -> bytes:

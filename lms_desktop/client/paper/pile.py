@@ -6,7 +6,6 @@ unconfirmed page may be anyone's.
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property
@@ -14,10 +13,9 @@ from functools import cached_property
 from lms_desktop.assessment.paper.layout import PageCode, PrintedCopy, PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem, PageReading
 from lms_desktop.assessment.paper.sorting import CopyId
-from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.paper.print_runs import load_layout, load_print_runs
 from lms_desktop.client.paper.scripts import load_scripts
-from lms_desktop.client.records import LoadedRecord, load_records, read_blob
+from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import MemberRow, list_groups, list_members
 from lms_desktop.school.paper.placements import UNASSIGNED, PageState, PlacementRow, list_placements
@@ -36,6 +34,11 @@ class PilePage:
     @property
     def id(self) -> int:
         return self.placement.page
+
+    @property
+    def import_order(self) -> tuple[int, int]:
+        """Sorts pages in the order that they were scanned."""
+        return self.scan.imported_at, self.scan.sequence
 
     @property
     def code(self) -> PageCode | None:
@@ -112,6 +115,14 @@ class StudentPages:
         return self.member.person
 
     @property
+    def name(self) -> str:
+        return self.member.name
+
+    @property
+    def username(self) -> str:
+        return self.member.username
+
+    @property
     def is_absent(self) -> bool:
         return self.confirmed is not None and self.confirmed.content.is_absent
 
@@ -164,7 +175,7 @@ class Pile:
         for page in self.pages.values():
             if page.placement.student == UNASSIGNED and page.placement.state is PageState.IN_USE:
                 stacks[page.placement.stack or page.copy or ("single", page.id)].append(page)
-        return sorted(map(tuple, stacks.values()), key=lambda stack: min(map(_import_order, stack)))
+        return sorted(map(tuple, stacks.values()), key=lambda stack: min(page.import_order for page in stack))
 
     @cached_property
     def discarded(self) -> list[PilePage]:
@@ -209,18 +220,6 @@ async def load_pile(session: Session, *, course: int, assignment: int, previous:
     return Pile(course, assignment, is_instructor, runs, pages, students)
 
 
-async def read_thumbnail(session: Session, page: PilePage) -> bytes:
-    """Return a small JPEG of a page, before its quarter turns. Raises like `read_blob`."""
-    with suppress(NodeRequestError):  # Unlike the image, it may be only on the computer that imported it.
-        return await read_blob(session, page.scan.thumbnail)
-    return await read_scan(session, page)
-
-
-async def read_scan(session: Session, page: PilePage) -> bytes:
-    """Return a page's JPEG, before its quarter turns. Raises like `read_blob`."""
-    return await read_blob(session, page.scan.blob)
-
-
 async def _assisted_members(session: Session, course: int, members: Sequence[MemberRow]) -> list[MemberRow]:
     groups = await session.query(list_groups, course)
     assisted = {group.group for group in groups if session.person.number in group.assistants}
@@ -243,12 +242,8 @@ async def _load_pages(session: Session, course: int, assignment: int) -> dict[in
     pages = [
         PilePage(scan.content, placements.get(scan.row.slot) or PlacementRow(scan.row.slot)) for scan in scans
     ]
-    pages.sort(key=lambda page: (page.placement.rank, _import_order(page)))
+    pages.sort(key=lambda page: (page.placement.rank, page.import_order))
     return {page.id: page for page in pages}
-
-
-def _import_order(page: PilePage) -> tuple[int, int]:
-    return page.scan.imported_at, page.scan.sequence
 
 
 def _pages_by_student(pages: Iterable[PilePage]) -> defaultdict[int, list[PilePage]]:
@@ -269,7 +264,7 @@ def _review(
     """Derive a student's script and its problems from the pages that are placed with them, in order."""
     in_use = [page for page in placed if page.placement.state is PageState.IN_USE]
     scans: defaultdict[PageCode, list[PilePage]] = defaultdict(list)
-    for page in sorted(in_use, key=_import_order):
+    for page in sorted(in_use, key=lambda scan: scan.import_order):
         if page.code is not None and _is_printed(page.code, runs):
             scans[page.code].append(page)
     older = {page.id for repeated in scans.values() for page in repeated[:-1]}
@@ -385,4 +380,4 @@ def _aligned_scans(page: PilePage, placed: Sequence[PilePage]) -> tuple[int, ...
     """Return the IDs of the student's other straightened scans of the same printed page."""
     same = [other for other in placed if other.code == other.scan.reading.code == page.code]
     aligned = [other for other in same if other.id != page.id and other.scan.reading.is_straightened]
-    return tuple(other.id for other in sorted(aligned, key=_import_order)[-MAX_RESCANS:])
+    return tuple(other.id for other in sorted(aligned, key=lambda scan: scan.import_order)[-MAX_RESCANS:])

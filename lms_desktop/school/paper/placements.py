@@ -54,6 +54,7 @@ class PageEdit(Record):
         quarter_turns: Clockwise.
         code: The printed page that staff say it is.
         is_extra: It is an additional sheet, whatever its code. Nothing on it is scored automatically.
+        clears_code: It counts again as whatever was read from it.
     """
 
     page: Number
@@ -64,6 +65,7 @@ class PageEdit(Record):
     code: PageCode | None = None
     is_extra: bool | None = None
     state: PageState | None = None
+    clears_code: bool = False
 
 
 class PileEdit(Command):
@@ -111,8 +113,8 @@ STUDENT_SCANS_SQL: Final = f"""
 _UPDATE: Final = """
     UPDATE school_page_placements SET student = coalesce(:student, student), stack = coalesce(:stack, stack),
         rank = coalesce(:rank, rank), quarter_turns = coalesce(:quarter_turns, quarter_turns),
-        code = coalesce(:code, code), is_extra = coalesce(:is_extra, is_extra),
-        state = coalesce(:state, state)
+        code = CASE WHEN :clears_code THEN NULL ELSE coalesce(:code, code) END,
+        is_extra = coalesce(:is_extra, is_extra), state = coalesce(:state, state)
     WHERE assignment = :assignment AND page = :page"""
 
 

@@ -8,6 +8,7 @@ from typing import Final
 
 from lms_desktop.protocol.tutor import Document
 from lms_desktop.text.course_references import Reference, parse_reference
+from lms_desktop.text.words import natural_key
 from lms_desktop.tutor.ingest.chunking import Passage
 
 _NUMBERED_HEADING: Final = re.compile(
@@ -106,6 +107,4 @@ def _rows_under_heading(wanted: Reference, part: Part, passages: Sequence[Passag
 
 
 def _natural_key(document: Document) -> str:
-    return re.sub(
-        r"\d+", lambda number: number[0].zfill(6), f"{document.section}\0{document.title}".casefold()
-    )
+    return natural_key(f"{document.section}\0{document.title}")

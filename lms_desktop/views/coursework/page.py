@@ -20,6 +20,7 @@ from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_availability, format_datetime, format_due, now_ms
 from lms_desktop.client.grading.points import format_grading
+from lms_desktop.client.paper.review import has_scripts
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.i18n import N_, _
@@ -104,7 +105,10 @@ class CourseworkPage(Page):
         self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
         self._grade = button(_("&Grade"), "coursework.grade", on_click=partial(self._open, "grading"))
         self._print = button(_("Print ..."), "coursework.print", on_click=self._open_print_dialog)
-        self._actions = FlowLayout(self._preview, self._live, self._print, self._grade)
+        self._scripts = button(_("Scripts"), "coursework.scripts", on_click=partial(self._open, "scripts"))
+        self._scripts.setToolTip(_("Import scans, and sort their pages by student"))
+        self._needs_scripts = False
+        self._actions = FlowLayout(self._preview, self._live, self._print, self._scripts, self._grade)
         self._more = icon_button("more", "coursework.more", _("More actions"))
         attach_lazy_menu(self._more, self._fill_menu)
         self.tabs = CourseworkTabs()
@@ -173,6 +177,8 @@ class CourseworkPage(Page):
             return
         course = await get_course(self.session, work.course)
         data = await EditorData.load(self.session, work) if course.is_staff and not course.archived else None
+        is_on_paper = work.row is not None and work.row.content.is_on_paper
+        self._needs_scripts = is_on_paper and not await has_scripts(self.session, work.record)
         self._bank = self._bank or ItemBank(self.session, work.course)
         if data and work.is_quiz and work.row is None:
             await self._bank.load()
@@ -233,6 +239,7 @@ class CourseworkPage(Page):
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
         self._print.setVisible(can_print(self, work, course))
+        self._scripts.setVisible(work.row is not None and work.row.content.is_on_paper)
         has_workspaces = work.kind is ItemKind.ASSIGNMENT
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
         is_ungraded_topic = work.content.is_topic and work.content.grading is GradingType.UNGRADED
@@ -357,12 +364,16 @@ class CourseworkPage(Page):
         self.refresh()
 
     def _mark_primary_action(self) -> None:
-        """Grading is the primary action, unless there is something to save or an exam to start."""
+        """Grading is the primary action, unless there is something to save, to start or to scan."""
         tab = self.tabs.currentIndex()
         is_editing = tab in EDIT_TABS or (self.editor is not None and self.editor.has_changes)
         quiz = self.work.row.quiz if self.work and self.work.row else None
         is_proctoring = tab == Tab.ATTEMPTS and quiz is not None and quiz.exam_mode
-        restyle(self._grade, kind="" if is_editing or is_proctoring else "primary")
+        primary = self._scripts if self._needs_scripts else self._grade
+        for control in (self._scripts, self._grade):
+            restyle(
+                control, kind="primary" if control is primary and not (is_editing or is_proctoring) else ""
+            )
 
     def _open(self, screen: str) -> None:
         assert self.work is not None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine, Iterable
 from dataclasses import dataclass, field
 from importlib import import_module
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
@@ -29,6 +29,9 @@ from lms_desktop.views.widgets.focus import FOCUS_SCOPE_PROPERTY, restore_focus
 from lms_desktop.views.widgets.notifications import Notifier, describe_error
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScope
+
+if TYPE_CHECKING:
+    from lms_desktop.client.paper.import_job import ScanImportJob
 
 LOADING_INDICATOR_DELAY_MS = 300
 RELOAD_DELAY_MS = 60
@@ -73,6 +76,7 @@ class PageContext:
         deferred_dialogs: Holds dialogs back while the app is locked.
         attention: Finds the user's students who need attention. Cleared on lock.
         rewrapper: Rewraps students' earlier work in the courses that the user teaches.
+        scan_imports: The current or last import of scans, by assignment. Stopped on lock.
     """
 
     session: Session
@@ -92,6 +96,7 @@ class PageContext:
     intervals: Intervals
     workspaces: WorkspaceManager
     plan_views: dict[int, PlanViewState] = field(default_factory=dict)
+    scan_imports: dict[int, ScanImportJob] = field(default_factory=dict)
 
     @property
     def zone(self) -> str:

@@ -793,6 +793,8 @@ class Shell(QWidget):
         self.context.tutor_chats.clear()
         self.context.practice_rounds.clear()
         self.context.attention.clear()
+        for job in self.context.scan_imports.values():
+            job.stop()
         await self.context.workspaces.suspend()
         if self.tasks.running:
             await asyncio.wait(self.tasks.running, timeout=timeout_s)

@@ -66,6 +66,7 @@ PAGES = {
     "grading": ("grading.grading_page", "GradingPage"),
     "unclear_marks": ("quizzes.monitor.unclear_marks", "UnclearMarksPage"),
     "written_answers": ("quizzes.monitor.written_answers", "WrittenAnswersPage"),
+    "scripts": ("paper.scripts_page", "ScriptsPage"),
     "gradebook": ("courses.course_page", "CoursePage"),
     "attendance": ("courses.course_page", "CoursePage"),
     "lesson": ("attendance.lesson_page", "LessonPage"),

@@ -11,7 +11,8 @@ from PIL import Image
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.importing import ScanImportReport, ScanProgress, import_scans
-from lms_desktop.client.paper.pile import Pile, read_scan, read_thumbnail
+from lms_desktop.client.paper.pile import Pile
+from lms_desktop.client.records import read_blob
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.records import list_records
@@ -50,8 +51,8 @@ async def test_files_are_split_in_order_and_bad_ones_are_reported(room: PaperRoo
     pile = await room.pile()
     assert stack_sources(pile) == [[("scan.pdf", 0), ("scan.pdf", 1)], [("scan.pdf", 2), ("photo.jpg", 0)]]
     page = pile.stacks[0][0]
-    thumbnail = Image.open(BytesIO(await read_thumbnail(room.teacher, page)))
-    assert thumbnail.height < Image.open(BytesIO(await read_scan(room.teacher, page))).height
+    thumbnail = Image.open(BytesIO(await read_blob(room.teacher, page.scan.thumbnail)))
+    assert thumbnail.height < Image.open(BytesIO(await read_blob(room.teacher, page.scan.blob))).height
 
 
 @async_test

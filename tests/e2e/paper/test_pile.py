@@ -8,7 +8,8 @@ from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.assessment.paper.sorting import CopyId
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.paper import arranging
-from lms_desktop.client.paper.pile import ScriptProblemKind, read_thumbnail
+from lms_desktop.client.paper.pile import ScriptProblemKind
+from lms_desktop.client.records import read_blob
 from lms_desktop.school.outcomes import Outcome
 from tests.e2e.paper.room import PaperRoom, page_ids, problems
 from tests.support.async_tests import async_test
@@ -25,7 +26,7 @@ async def test_a_shuffled_pile_counts_only_once_its_problems_are_resolved(room: 
     assert page_ids(pile, room.mia) == [mia_1, mia_2_again]
     assert problems(pile, room.mia) == [ScriptProblemKind.REPEATED]
     assert problems(pile, room.yusuf) == [ScriptProblemKind.MISSING]
-    assert await read_thumbnail(teacher, pile.pages[mia_1]) == page_jpeg(mia_1)
+    assert await read_blob(teacher, pile.pages[mia_1].scan.thumbnail) == page_jpeg(mia_1)
     pile = await arranging.confirm_scripts(teacher, pile)
     with pytest.raises(InvalidInputError, match="pages to review"):
         await arranging.confirm_scripts(teacher, pile, room.yusuf)

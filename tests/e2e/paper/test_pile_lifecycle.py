@@ -18,12 +18,11 @@ from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.paper import arranging
-from lms_desktop.client.paper.pile import read_scan, read_thumbnail
 from lms_desktop.client.paper.print_runs import load_print_runs
 from lms_desktop.client.paper.scripts import load_script, read_page_image
 from lms_desktop.client.paper.staging import PageStager
 from lms_desktop.client.people.people import NewPerson, add_person, list_accounts, reinvite
-from lms_desktop.client.records import decrypt_records, load_records
+from lms_desktop.client.records import decrypt_records, load_records, read_blob
 from lms_desktop.client.recovery.lost_changes import count_lost_changes, load_lost_changes
 from lms_desktop.client.recovery.restorer import restore_changes
 from lms_desktop.client.session import Session
@@ -93,7 +92,7 @@ async def test_erasing_a_student_erases_their_pages_wherever_they_are(room: Pape
     pile, _pages = await room.scan(read_as(1, 1), read_as(1, 2), read_as(2, 1), read_as(2, 2))
     assert list(pile.pages) == [yusuf_1, yusuf_2, misassigned]
     assert await room.scripts() == {room.yusuf: [yusuf_1, yusuf_2, misassigned]}
-    assert await read_scan(teacher, pile.pages[misassigned]) == page_jpeg(misassigned)
+    assert await read_blob(teacher, pile.pages[misassigned].scan.blob) == page_jpeg(misassigned)
 
 
 @async_test
@@ -221,7 +220,7 @@ def test_a_laptop_prefetches_pages_and_says_that_sorting_needs_the_network(room:
         await eventually(is_prefetched)
         away = await laptop.restart_offline()
         pile = await room.pile(away)
-        assert await read_thumbnail(away, pile.pages[mia_1]) == page_jpeg(mia_1)
+        assert await read_blob(away, pile.pages[mia_1].scan.thumbnail) == page_jpeg(mia_1)
         assert await first_image(room, away, room.mia) == page_jpeg(mia_1)
         with pytest.raises(InvalidInputError, match="network is unavailable"):
             await arranging.discard_pages(away, pile, [mia_1])
@@ -288,6 +287,6 @@ async def test_the_pile_and_scripts_survive_a_restore(room: PaperRoom, tmp_path:
         teacher = await sign_in(classroom.school, room.teacher.person.username, machine)
         pile = await room.pile(teacher)
         assert (pile.pages, pile.runs) == (before.pages, before.runs)
-        assert await read_scan(teacher, pile.pages[unassigned]) == page_jpeg(unassigned)
+        assert await read_blob(teacher, pile.pages[unassigned].scan.blob) == page_jpeg(unassigned)
         mia = await sign_in(classroom.school, classroom.students[0].person.username, machine)
         assert await first_image(room, mia, room.mia) == page_jpeg(mia_1)

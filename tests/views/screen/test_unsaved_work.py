@@ -43,6 +43,8 @@ WITHOUT_AUTOSAVE = {
     "GenerateQuestionsDialog": "chooses a material; the question editor autosaves",
     "CourseImportDialog": "a resumed import takes its options from the course",
     "CheckCardDialog": "a search box",
+    "SplitPagesDialog": "one number",
+    **dict.fromkeys(("_PlacePageDialog", "IdentifyPageDialog"), "a question about the page that is shown"),
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PairDeviceDialog": "a confirmation with the passphrase",

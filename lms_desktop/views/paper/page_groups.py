@@ -1,0 +1,154 @@
+"""Labels the pages of a pile, and groups them by script."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from PySide6.QtGui import QImage
+
+from lms_desktop.assessment.paper.readings import PageProblem
+from lms_desktop.client.paper.pile import PilePage, StudentPages
+from lms_desktop.client.paper.review import PileReview
+from lms_desktop.client.people.namesakes import distinct_names
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.paper.placements import UNASSIGNED
+from lms_desktop.school.paper.scripts import ScriptPage
+from lms_desktop.school.records import RecordBlob
+from lms_desktop.views.paper.images import ScanImages
+
+_PROBLEM_CAPTIONS = {
+    PageProblem.BLANK: N_("Blank"),
+    PageProblem.OTHER_TEST: N_("Other test"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PageTile:
+    """A page as it is shown. It is a `ScriptPage` if the user sees only the confirmed script."""
+
+    page: PilePage | ScriptPage
+    caption: str
+
+    @property
+    def id(self) -> int:
+        return self.page.id
+
+    @property
+    def quarter_turns(self) -> int:
+        page = self.page
+        return page.placement.quarter_turns if isinstance(page, PilePage) else page.quarter_turns
+
+    @property
+    def source(self) -> str:
+        """Where it was imported from."""
+        return format_source(self.page) if isinstance(self.page, PilePage) else ""
+
+    @property
+    def image(self) -> RecordBlob:
+        return self.page.scan.blob if isinstance(self.page, PilePage) else self.page.image
+
+    def request_thumbnail(self, thumbnails: ScanImages) -> QImage | None:
+        """Like `ScanImages.request`. Unlike the image, a thumbnail may be only where it was imported."""
+        if isinstance(self.page, PilePage):
+            thumbnail = thumbnails.request(self.page.scan.thumbnail)
+            if thumbnail is None or not thumbnail.isNull():
+                return thumbnail
+        return thumbnails.request(self.image)
+
+
+@dataclass(frozen=True, slots=True)
+class PageGroup:
+    """A student's script, an unassigned one, or pages that are in no script. It is never empty."""
+
+    title: str
+    status: str
+    tone: str
+    tiles: tuple[PageTile, ...]
+    student: int = UNASSIGNED
+    is_stack: bool = False
+    is_discarded: bool = False
+
+    @property
+    def page_ids(self) -> list[int]:
+        return [tile.id for tile in self.tiles]
+
+    @property
+    def is_script(self) -> bool:
+        return self.is_stack or self.student != UNASSIGNED
+
+
+def student_names(review: PileReview) -> dict[int, str]:
+    """Return the students' names in the school's order, with the usernames of namesakes."""
+    return distinct_names(list(review.pile.students.values()))
+
+
+def format_source(page: PilePage) -> str:
+    return _("{file}, page {number}").format(file=page.scan.file_name, number=page.scan.index + 1)
+
+
+def format_page_count(count: int) -> str:
+    return ngettext("{n} page", "{n} pages", count).format(n=count)
+
+
+def group_pages(review: PileReview) -> list[PageGroup]:
+    """Return every page in one group: unassigned ones first, then students', then discarded ones."""
+    groups = [_stack_group(stack, review) for stack in review.stacks]
+    for title, pages in (
+        (_("Not split yet"), review.unsplit_pages),
+        (_("Unknown pages"), review.stray_pages),
+    ):
+        if pages:
+            groups.append(PageGroup(title, _("Not assigned"), "warning", _tiles(pages, review)))
+    names = student_names(review)
+    for student in review.pile.students.values():
+        if tiles := _student_tiles(student, review):
+            status, tone = _describe_script(student, review)
+            groups.append(PageGroup(names[student.student], status, tone, tiles, student.student))
+    if review.pile.discarded:
+        tiles = _tiles(review.pile.discarded, review)
+        groups.append(PageGroup(_("Discarded"), _("In no script"), "muted", tiles, is_discarded=True))
+    return groups
+
+
+def _stack_group(stack: Sequence[PilePage], review: PileReview) -> PageGroup:
+    copy = stack[0].copy
+    title = _("Script") if copy is None else _("Printed copy {number}").format(number=copy.copy)
+    return PageGroup(title, _("Not assigned"), "warning", _tiles(stack, review), is_stack=True)
+
+
+def _tiles(pages: Sequence[PilePage], review: PileReview) -> tuple[PageTile, ...]:
+    return tuple(PageTile(page, _caption(page, position, review)) for position, page in enumerate(pages, 1))
+
+
+def _caption(page: PilePage, position: int, review: PileReview) -> str:
+    problem = page.scan.reading.problem
+    if page.code is not None:
+        return _("Page {number}").format(number=page.code.page)
+    if page.placement.is_extra:
+        return _("Extra")
+    if problem in _PROBLEM_CAPTIONS:
+        return _(_PROBLEM_CAPTIONS[problem])
+    return _("Unknown") if review.has_codes else _("Page {number}").format(number=position)
+
+
+def _student_tiles(student: StudentPages, review: PileReview) -> tuple[PageTile, ...]:
+    if student.pages or student.confirmed is None:
+        repeated = (PageTile(page, _("Repeated")) for page in student.older_scans)
+        return (*_tiles(student.pages, review), *repeated)
+    return tuple(
+        PageTile(page, _("Page {number}").format(number=position))
+        for position, page in enumerate(student.confirmed.content.pages, 1)
+        if page.id not in review.pile.pages
+    )
+
+
+def _describe_script(student: StudentPages, review: PileReview) -> tuple[str, str]:
+    """Return a script's status and its colour tone."""
+    if student.is_blocked:
+        return _("To review"), "danger"
+    if student.confirmed is None or not student.is_confirmed:
+        return _("To confirm"), "accent"
+    if student.student not in review.released:
+        return _("Confirmed"), "success"
+    return (
+        (_("Released"), "success") if student.confirmed.row.is_released else (_("Release again"), "warning")
+    )
