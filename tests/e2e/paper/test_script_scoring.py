@@ -33,6 +33,7 @@ from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from tests.e2e.courses.test_groups import add_assistant, save_group
 from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.orphans import abandoned_history, session_at
@@ -276,3 +277,24 @@ def test_decisions_survive_a_restore(classroom: Classroom, tmp_path: Path) -> No
 
     with closing(node):
         asyncio.run(run())
+
+
+@pytest.mark.slow
+def test_marks_are_decided_offline_and_scored_after_syncing(classroom: Classroom) -> None:
+    async def run(laptop: Laptop) -> None:
+        test = await set_quiz(classroom)
+        await scan_script(test.staff, test.quiz, test.mia, WRONG, unclear=[CHOICE])
+        await laptop.catch_up()
+        await QuizScorer(await sign_in(classroom.school, "omar", laptop.node), test.quiz.assignment).load()
+        offline = QuizScorer(await laptop.restart_offline(), test.quiz.assignment)
+        await decide(offline, test.mia, CHOICE, "Mercury")
+        await give_points(offline, test.mia, "essay", 150)
+        assert (await offline.load()).all_counted()[test.mia].total == 350
+        assert not await offline.score()
+        await laptop.sync()
+        test.staff = await sign_in(classroom.school, "omar")
+        test.restart()
+        assert await test.draft(test.mia) == 350
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(run(laptop))

@@ -168,3 +168,18 @@ def test_the_queue_hides_names_like_the_grading_page(set_quiz: Callable[..., Tea
     assert omar.page.student.full_text.startswith("Student ")
     (crop,) = omar.page.crop.pictures  # without its surroundings, where the name is printed
     assert crop.height() == pytest.approx(ROW_HEIGHT / UNITS_PER_PIXEL, abs=1)
+
+
+@pytest.mark.slow
+def test_a_question_on_a_missing_page_is_given_points(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE)
+    omar = teacher.actor
+    script = teacher.scan(0, {})
+    extra_sheet = replace(script.pages[0], printed=None)
+    incomplete = replace(script, pages=(extra_sheet,), missing=(1,))
+    omar.run(store_script(omar.window.session, teacher.quiz, teacher.rows[0].student, incomplete))
+    teacher.open("written_answers")
+    assert "missing from the script" in omar.page.crop.message
+    assert teacher.drafts == [None, None, None]
+    teacher.type("1\n")
+    assert teacher.drafts == [100, None, None]
