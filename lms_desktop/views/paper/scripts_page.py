@@ -150,12 +150,14 @@ class ScriptsPage(Page):
         self.tabs.currentChanged.connect(lambda _index: self._show_notice())
 
     def _build_cover(self) -> EmptyState:
-        reveal = button(_("Show names"), "scripts.reveal", on_click=lambda: self._body.setCurrentIndex(0))
+        self._reveal = button(
+            _("Show names"), "scripts.reveal", on_click=lambda: self._body.setCurrentIndex(0)
+        )
         return EmptyState(
             "lock",
             _("You are grading with names hidden"),
             _("Sorting shows each student's name beside their pages. Names stay hidden on the grading page."),
-            reveal,
+            self._reveal,
         )
 
     @property
@@ -243,9 +245,8 @@ class ScriptsPage(Page):
         review = self.editor.review
         first = 0 if review.pile.runs else 1  # An assignment need not be printed from the app.
         for stage, badge in enumerate(self._stages):
-            restyle(
-                badge, tone="accent" if stage == current else "success" if first <= stage < current else ""
-            )
+            tone = "success" if first <= stage < current else ""
+            restyle(badge, tone="accent" if stage == current else tone)
             badge.setVisible(review.can_sort)
 
     def _primary_button(self, step: PaperStep) -> QPushButton:
@@ -297,17 +298,18 @@ class ScriptsPage(Page):
 
     def _take_next_step(self) -> None:
         review = self.editor.review
-        self._body.setCurrentIndex(0)
-        if review.step is PaperStep.SPLIT:
+        if review.step is PaperStep.GRADE:
+            self.context.navigate(Route("unclear_marks", self._route.key, _("Unclear marks")))
+        elif self._reveal.isVisible():
+            self._reveal.setFocus()
+        elif review.step is PaperStep.SPLIT:
             self.tabs.setCurrentWidget(self.pages)
             self.pages.split_unsplit_pages()
         elif review.step is PaperStep.ASSIGN:
             self._show_pages([page.id for page in review.stacks[0]], is_assigning=True)
-        elif review.step is PaperStep.REVIEW:
+        else:
             self.tabs.setCurrentWidget(self.review)
             self.review.table.setFocus()
-        else:
-            self.context.navigate(Route("unclear_marks", self._route.key, _("Unclear marks")))
 
     def _open_grading(self) -> None:
         self.context.navigate(Route("grading", self._route.key, self._route.title))

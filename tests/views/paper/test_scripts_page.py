@@ -391,6 +391,7 @@ def test_hidden_names_are_shown_only_on_request(sorter: Sorter) -> None:
     sorter.scan(None)
     actor.run(set_names_hidden(actor.window.session, sorter.room.assignment, is_hidden=True))
     sorter.open()
+    actor.press("scripts.next")
     assert not actor.page.tabs.isVisible()
     actor.press("scripts.reveal")
     assert actor.page.tabs.isVisible()
