@@ -1,4 +1,4 @@
-"""Purges what nobody has to ask for: ended grants, and content that missed its person's erasure.
+"""Purges what nobody has to ask for: ended grants, deleted scans, and content that missed its erasure.
 
 Grants are purged so that a secret that is found later unlocks nothing.
 """
@@ -37,7 +37,7 @@ class AutomaticEraser:
             self._purge(grants, "Ended grants")
             self._next_grant_purge = now + host.timeouts.grant_purge_interval_s
         if now >= self._next_content_purge and (content := scheduled_erasures(host.ledger.db)):
-            self._purge(content, "Written before an erasure")
+            self._purge(content, "Deleted, or written before an erasure")
             self._back_off(now)
 
     def _now(self) -> float:

@@ -174,6 +174,11 @@ class Outcome(IntEnum):
     # Scanned pages.
     PILE_FULL = 610
     PAGE_MOVED = 611
+    PAGE_IN_USE = 612
+    PAGE_DELETED = 613
+    NOT_ON_PAPER = 614
+    HAS_SCANS = 615
+    SCRIPT_CONFIRMED = 616
     RELEASE_OUTDATED = 620
 
     @property
@@ -331,7 +336,7 @@ _MESSAGES: dict[Outcome, str] = {
     ),
     Outcome.IS_ON_PAPER: N_("This is now On paper. To accept the work, change what students submit first."),
     Outcome.HAS_SCRIPTS: N_(
-        "This has scanned pages or absences, so it must stay On paper. Remove them first, or duplicate it."
+        "This has scripts or absences, so it must stay On paper. Remove them first, or duplicate it."
     ),
     Outcome.ASSIGNMENT_NOT_OPEN: N_("This assignment is not open yet. Try again after its opening date."),
     Outcome.DATES_OUT_OF_ORDER: N_(
@@ -382,8 +387,13 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.TOO_MANY_LESSON_SAVES: N_(
         "This lesson has been changed too many times. Add another lesson on that day instead."
     ),
-    Outcome.PILE_FULL: N_("This assignment cannot hold more scanned pages. Use another one for the rest."),
+    Outcome.PILE_FULL: N_("This assignment cannot hold more scanned pages. Delete discarded ones first."),
     Outcome.PAGE_MOVED: N_("A colleague has just moved a page of this script. Check it and confirm again."),
+    Outcome.PAGE_IN_USE: N_("A colleague has just restored one of these pages, so none was deleted."),
+    Outcome.PAGE_DELETED: N_("This page has been deleted. If you need it, import its file again."),
+    Outcome.NOT_ON_PAPER: N_("This is no longer On paper. Change that on its Settings tab first."),
+    Outcome.HAS_SCANS: N_("This has scanned pages. Discard and delete them on its Scripts page first."),
+    Outcome.SCRIPT_CONFIRMED: N_("This student has a confirmed script, so they were not marked absent."),
     Outcome.RELEASE_OUTDATED: N_(
         "The script or its grade changed at the same time, so this was not released. Check it and try again."
     ),

@@ -404,7 +404,8 @@ def _erase_records(db: Database, positions: Sequence[int]) -> None:
     execute_for_entries(db, "DELETE FROM school_linked_blobs WHERE position", positions)
 
 
-def _delete_version(db: Database, item: int) -> None:
+def delete_version(db: Database, item: int) -> None:
+    """Delete one version of a record. Its log entry keeps its content until that is erased."""
     position = "SELECT position FROM school_records WHERE item = ?"
     db.execute(f"DELETE FROM school_linked_blobs WHERE position = ({position})", (item,))
     db.execute("DELETE FROM school_records WHERE item = ?", (item,))
@@ -422,9 +423,30 @@ def delete_versions_with_part(db: Database, record_type: str, address: RecordAdd
         sql = "SELECT 1 FROM school_record_parts WHERE item = ? AND part = ?"
         has_part = db.execute(sql, (version.item, part)).fetchone() is not None
         if has_part or (deleted and not version.is_released):
-            _delete_version(db, version.item)
+            delete_version(db, version.item)
             deleted.append(version.item)
     return deleted
+
+
+def find_released_version(db: Database, record_type: str, address: RecordAddress) -> int | None:
+    """Return the ID of the version that a record's student sees, if there is one."""
+    versions = _list_versions(db, record_type, address)
+    return next((version.item for version in versions if version.is_released), None)
+
+
+def withdraw_released_with_grade(db: Database, address: RecordAddress, *, keep: str) -> None:
+    """Remove a student's keys to their `Readers.WITH_GRADE` records of an assignment, except one type's.
+
+    Staff keep the records, and releasing the grade again shares them again.
+    """
+    for name, kind in RECORD_TYPES.items():
+        if kind.POLICY.readers is Readers.WITH_GRADE and name != keep:
+            scope = (name, *address[:3])
+            items = f"SELECT d.item FROM school_records d WHERE {_IN_SCOPE}"
+            sql = f"DELETE FROM school_item_recipients WHERE recipient = ? AND item IN ({items})"
+            db.execute(sql, (address.student, *scope))
+            sql = f"UPDATE school_records SET is_released = 0, released_at = NULL WHERE item IN ({items})"
+            db.execute(sql, scope)
 
 
 def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, ctx: CommandContext) -> None:
@@ -517,7 +539,7 @@ def _prune_versions(
     visible = None if is_released else next((version for version in earlier if version.is_released), None)
     for version in earlier[policy.versions - 1 :]:
         if version is not visible:
-            _delete_version(db, version.item)
+            delete_version(db, version.item)
 
 
 @rule(
@@ -672,7 +694,7 @@ def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContex
         changes |= policy.changes
         deleted += [old.item for old in _list_versions(db, record_type, address) if old.position <= position]
     for item in deleted:
-        _delete_version(db, item)
+        delete_version(db, item)
     return RuleResult(
         tuple(deleted), changes, course=command.course, count=len(versions), audited=bool(versions)
     )

@@ -25,6 +25,7 @@ from lms_desktop.school.courses.assignments import (
     AssignmentEdit,
     AssignmentPublish,
     AssignmentSeen,
+    SubmissionType,
     TopicMode,
 )
 from lms_desktop.school.courses.courses import (
@@ -104,7 +105,7 @@ from lms_desktop.school.messages.threads import (
     ThreadResolve,
 )
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.paper.placements import PageEdit, PileEdit
+from lms_desktop.school.paper.placements import PageEdit, PileDelete, PileEdit
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.people.people import (
     InvitationAccept,
@@ -266,6 +267,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     RejectionSeen: STUDENT,
     RecordSeen: STUDENT,
     PileEdit: STAFF,
+    PileDelete: STAFF,
     UnsentWorkReport: STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
     RegradeWindowSet: STAFF,
@@ -356,6 +358,8 @@ def _build_scenario() -> Scenario:
     )
     expired = Assignment("Expired", "", None, START - DAY, ZONE, 1_000, closes=START - DAY)
     closed = world.accept(instructor, AssignmentPublish(course, expired))
+    test = Assignment("Test", "", None, START + DAY, ZONE, 1_000, submission_type=SubmissionType.PAPER)
+    on_paper = world.accept(instructor, AssignmentPublish(course, test))
     held = world.accept(classroom.ann, world.make_submission(closed, queued_at=START - DAY))
     rejected = world.reject_and_record(classroom.ann, world.make_submission(closed))
     saved_draft = world.accept(instructor, DraftSave(course, None, fake_encrypted_item()))
@@ -478,7 +482,8 @@ def _build_scenario() -> Scenario:
         RecordShare(course, (SharedKey(mark, classroom.ann, WrappedKey(1, b"student")),)),
         RecordDelete(course, (mark,)),
         RecordSeen(mark),
-        PileEdit(assignment, (PageEdit(1, student=classroom.ann),)),
+        PileEdit(on_paper, (PageEdit(1, student=classroom.ann),)),
+        PileDelete(on_paper, (2,)),
         GradeFile(assignment, classroom.ann, seed("returned"), 54_321),
         world.make_recovery(epoch=3),
         SchoolEdit("Hill School", "Europe/Paris"),

@@ -40,6 +40,7 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (attendance.list_lesson_changes, (1, 1, 2)),
     (attendance.list_attendees, (1,)),
     (placements.list_placements, (1,)),
+    (placements.count_unassigned_scans, (1,)),
     (placements.get_page_student, (1, 1, 1)),
     (attendance.list_last_lessons, (1, 1)),
     (topics.list_topics, (1, 1)),

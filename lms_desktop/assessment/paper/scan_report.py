@@ -7,7 +7,7 @@ import msgspec
 
 from lms_desktop.assessment.paper.layout import PrintedPage, PrintLayout
 from lms_desktop.assessment.paper.readings import PageProblem, PageReading
-from lms_desktop.assessment.paper.sorting import sort_scans
+from lms_desktop.assessment.paper.sorting import CopyId, SortedCopy, sort_scans
 
 PageStatus = Literal["ok", "repeated", "unknown", "blank", "several_pages", "other_test", "unreadable"]
 
@@ -74,10 +74,11 @@ def report_scans(scans: Sequence[SourcePage], layout: PrintLayout) -> ScanReport
     """Account for every scan and every printed page."""
     report = ScanReport([_report_page(scan) for scan in scans], [], [])
     copies = sort_scans([scan.reading.code for scan in scans], [layout]).copies
-    for (_run, number), copy in copies.items():
+    for number, printed_copy in enumerate(layout.copies, 1):
+        copy = copies.get(CopyId(layout.run, number)) or SortedCopy(((),) * len(printed_copy.pages))
         report.missing += [MissingPage(number, page) for page in copy.missing]
         written: set[int] = set()
-        for printed, indexes in zip(layout.copies[number - 1].pages, copy.scans, strict=True):
+        for printed, indexes in zip(printed_copy.pages, copy.scans, strict=True):
             for index in indexes[:-1]:
                 report.pages[index].status = "repeated"
             if indexes:

@@ -28,14 +28,9 @@ class SortedCopy:
     scans: tuple[tuple[int, ...], ...]
 
     @property
-    def is_scanned(self) -> bool:
-        """Whether any of its pages was found. A spare's or an absent student's usually is not."""
-        return any(self.scans)
-
-    @property
-    def current(self) -> dict[int, int]:
-        """The newest scan of each page that has one, by page number."""
-        return {page: scans[-1] for page, scans in enumerate(self.scans, 1) if scans}
+    def page_count(self) -> int:
+        """How many of its pages have a scan."""
+        return sum(map(bool, self.scans))
 
     @property
     def missing(self) -> list[int]:
@@ -53,7 +48,7 @@ class SortedScans:
     """The result of `sort_scans`.
 
     Attributes:
-        copies: Every printed copy, in printed order, even without scans.
+        copies: The printed copies that have a scan, in the order of their first scans.
         unknown: The scans that have no code, or one that none of the runs printed.
     """
 
@@ -63,17 +58,15 @@ class SortedScans:
 
 def sort_scans(codes: Sequence[PageCode | None], layouts: Sequence[PrintLayout]) -> SortedScans:
     """Sort scans, given the code of each in the order that they were imported."""
-    scans: dict[CopyId, list[list[int]]] = {
-        CopyId(layout.run, number): [[] for _page in copy.pages]
-        for layout in layouts
-        for number, copy in enumerate(layout.copies, 1)
-    }
+    runs = {layout.run: layout for layout in layouts}
+    scans: dict[CopyId, list[list[int]]] = {}
     unknown = []
     for index, code in enumerate(codes):
-        pages = scans.get(CopyId(code.run, code.copy), []) if code else []
-        if code and code.page <= len(pages):
-            pages[code.page - 1].append(index)
-        else:
+        if code is None or code.run not in runs or runs[code.run].page(code) is None:
             unknown.append(index)
+            continue
+        printed = runs[code.run].copies[code.copy - 1]
+        pages = scans.setdefault(CopyId(code.run, code.copy), [[] for _page in printed.pages])
+        pages[code.page - 1].append(index)
     copies = {copy: SortedCopy(tuple(map(tuple, pages))) for copy, pages in scans.items()}
     return SortedScans(copies, tuple(unknown))

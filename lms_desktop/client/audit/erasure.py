@@ -15,6 +15,7 @@ from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
+from lms_desktop.school.paper.placements import PileDelete, UnassignedScansRow, count_unassigned_scans
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission
@@ -37,6 +38,7 @@ class PersonalContent:
         names: Log indexes of the entries that set their name and username.
         file_bytes: Total plaintext size of the files in `own`.
         kinds: Number of entries in `own` by command kind.
+        unassigned: The scanned pages in their courses that may be theirs, and that are not erased.
     """
 
     own: tuple[int, ...]
@@ -44,6 +46,7 @@ class PersonalContent:
     names: tuple[int, ...]
     file_bytes: int
     kinds: Counter[int]
+    unassigned: tuple[UnassignedScansRow, ...] = ()
 
     @property
     def summary(self) -> tuple[str, ...]:
@@ -72,12 +75,14 @@ async def find_personal_content(session: Session, *, person: int) -> PersonalCon
     rows = await session.query(list_erasable_entries, person)
     names = await session.query(list_name_entries, person)
     own = [row for row in rows if row.own]
+    unassigned = await session.query(count_unassigned_scans, person) if session.supports(PileDelete) else []
     return PersonalContent(
         tuple(row.position for row in own),
         tuple(row.position for row in rows if not row.own),
         tuple(row.position for row in names),
         sum(row.size for row in own),
         Counter(row.kind for row in own),
+        tuple(unassigned),
     )
 
 

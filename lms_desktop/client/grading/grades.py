@@ -170,7 +170,7 @@ class GradingRow(SubmissionStatusRow, kw_only=True):
     @property
     def is_script_changed_since_release(self) -> bool:
         """Whether the grade is released, and the student does not see the script as it is now."""
-        return self.released is not None and self.script.differs_from_release
+        return self.released_at is not None and self.script.differs_from_release(self.released_at)
 
     @property
     def is_script_changed(self) -> bool:
@@ -749,7 +749,8 @@ async def update_grade_drafts(
             replaces = last_sent if last_sent in uncommitted else row.grade
             if row.decryption_error:
                 await session.decryptor.require_current_app()
-            writes.append(_draft_write(row, content, replaces, staff[row.student]))
+            graded = _with_graded_script(row) if _needs_script_check(row, content) else row
+            writes.append(_draft_write(graded, content, replaces, staff[row.student]))
         batch = await send_all(session, writes)
         for (row, content), sent in zip(changed, batch.sent, strict=True):
             if sent.item.state is ItemState.REJECTED:
@@ -761,6 +762,17 @@ async def update_grade_drafts(
                 )
     batch.raise_if_rejected()
     return not batch.pending_count
+
+
+def _needs_script_check(row: GradingRow, content: GradeContent) -> bool:
+    """Return whether a rescored grade keeps something that a grader entered for an earlier script."""
+    is_adjusted = content.rubric is not None and content.rubric.adjustment != 0
+    return bool(row.script.saved_digest and (content.feedback.strip() or content.returned or is_adjusted))
+
+
+def _with_graded_script(row: GradingRow) -> GradingRow:
+    """Return a row whose grades are saved for the script that was last graded, so a change stays visible."""
+    return replace(row, script=replace(row.script, digest=row.script.saved_digest))
 
 
 async def _keep_scores(session: Session, row: GradingRow, content: GradeContent) -> GradeContent:
@@ -795,8 +807,7 @@ async def save_rescored_drafts(
         on_progress(done, len(rescored))
         async with session.grade_locks[assignment, row.student]:
             if await _grade_to_replace(session, assignment, row) == row.grade:
-                script = replace(row.script, digest=row.script.saved_digest)
-                graded = replace(row.with_choice(row.saved_choice), script=script)
+                graded = _with_graded_script(row.with_choice(row.saved_choice))
                 await _send_draft(session, graded, content, row.grade, None, automatic=True)
     return await load_grading_list(session, assignment=assignment, previous=grading_list, former=former)
 

@@ -75,6 +75,7 @@ from lms_desktop.client.grading.saved_scores import (
     find_saved_script_score,
     saved_attempts,
 )
+from lms_desktop.client.grading.script_status import page_digest
 from lms_desktop.client.quizzes.collecting import (
     AttemptHistory,
     collect_attempts,
@@ -178,6 +179,11 @@ class QuizResults:
             return [script]
         histories = self.histories.get(student, ())
         return [AttemptSource(history, history.submitted) for history in histories if history.submitted]
+
+    def script_digest(self, student: int) -> int:
+        """Return the `page_digest` of the script that a student is scored on, or 0."""
+        source = self.scripts.sources.get(student)
+        return 0 if source is None else page_digest(source.script)
 
     def has_unreadable_attempt(self, student: int) -> bool:
         """Return whether `sources` leaves out an attempt that a student submitted."""
@@ -609,7 +615,7 @@ class QuizScorer:
         quiz = results.quiz
         await session.require_supported([score.results for score in scores.values()])
         reviews = {
-            student: await review_record(session, score.review, score.digest)
+            student: await review_record(session, score.review, score.digest, results.script_digest(student))
             for student, score in scores.items()
             if score.digest != digests.get(student)
         }

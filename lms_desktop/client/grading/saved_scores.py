@@ -94,6 +94,8 @@ def find_saved_scores(
 
 def find_saved_script_score(row: GradingRow, results: StoredResults | None) -> dict[int, SavedScore]:
     """Like `find_saved_scores`, for a script. `results` is None if the stored ones cannot be read."""
+    if results is None and row.script.saved_digest != row.script.digest:
+        return {}  # The total was given for other pages.
     if results is None:
         return {row.student: SavedScore({}, saved_attempts(row)[0].points)}
     return {row.student: SavedScore(_reviews_with_points(results))}

@@ -20,6 +20,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.grading.annotations import AnnotationBatch, merge_batches
 from lms_desktop.school.paper.scripts import Script
+from lms_desktop.school.quizzes.quiz_records import QuizReview
 from lms_desktop.school.records import (
     MAX_RECORDS_PER_COMMAND,
     RecordContent,
@@ -71,9 +72,9 @@ async def release_scripts(
     writes = []
     for release in releases:
         script = release.script.row
-        pages = page_positions(release.script.content)
         rows: list[RecordRow] = [] if script is None or script.is_released else [script]
-        rows += [row for row, content in due if row.student == release.student and _goes_with(content, pages)]
+        own = [(row, content) for row, content in due if row.student == release.student]
+        rows += [row for row, content in own if _goes_with(content, release.script)]
         requires = (release.grade,) if script is None else (release.grade, script.item)
         label = _("Release of {name}'s script").format(name=release.name)
         keys = await wrap_for_students(session, [(row, release.student) for row in rows])
@@ -83,9 +84,11 @@ async def release_scripts(
     (await send_all(session, writes)).raise_if_rejected()
 
 
-def _goes_with(content: object, pages: Mapping[int, int]) -> bool:
+def _goes_with(content: object, script: ScriptStatus) -> bool:
     if isinstance(content, AnnotationBatch):
-        return content.script_page in pages
+        return content.script_page in page_positions(script.content)
+    if isinstance(content, QuizReview):  # Until the quiz is scored again, it may have a classmate's answers.
+        return content.script == script.digest
     return isinstance(content, RecordContent) and not isinstance(content, Script)
 
 

@@ -45,11 +45,17 @@ class ScriptStatus(Record):
         """The ID of `row`."""
         return None if self.row is None else self.row.item
 
-    @property
-    def differs_from_release(self) -> bool:
-        """Whether a student with a released grade sees other pages, or sees them in another arrangement."""
-        is_unreleased = self.record is not None and not self.record.row.is_released
-        return not self.error and (is_unreleased or self.digest != self.released_digest)
+    def differs_from_release(self, released_at: int) -> bool:
+        """Return whether this is not the script that went with the grade released at this time (Unix ms).
+
+        Staff may release a script with a grade that was saved for other pages, which confirms that grade.
+        """
+        if self.error:
+            return False
+        if self.record is None:
+            return self.released_digest != 0
+        returned_at = self.record.row.released_at
+        return returned_at is None or (returned_at < released_at and self.digest != self.released_digest)
 
 
 def page_digest(script: Script) -> int:

@@ -17,16 +17,19 @@ from lms_desktop.assessment.paper.layout import MAX_PAGES, PageCode
 from lms_desktop.assessment.paper.sorting import CopyId
 from lms_desktop.client.batch import commit, require_online
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.paper.pile import Pile, StudentPages, load_pile
+from lms_desktop.client.paper.pile import Pile, PilePage, StudentPages, load_pile
+from lms_desktop.client.paper.print_runs import run_slot
 from lms_desktop.client.paper.scripts import save_script, set_absent
 from lms_desktop.client.records import delete_records, load_record, save_record
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.placements import (
     MAX_EDITS_PER_COMMAND,
     UNASSIGNED,
     PageEdit,
     PageState,
+    PileDelete,
     PileEdit,
     PlacementRow,
 )
@@ -143,6 +146,38 @@ async def restore_pages(session: Session, pile: Pile, pages: Collection[int]) ->
     return await _edit(session, pile, [PageEdit(page, state=PageState.IN_USE) for page in pages])
 
 
+async def delete_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
+    """Permanently delete pages of `Pile.discarded`. Importing their files again adds them as new pages.
+
+    Every computer erases them, usually within seconds. A released script that still has one is withdrawn.
+    """
+    await require_online(session)
+    for start in range(0, len(pages), MAX_EDITS_PER_COMMAND):
+        command = PileDelete(pile.assignment, tuple(pages[start : start + MAX_EDITS_PER_COMMAND]))
+        await commit(session, await session.send(command, label=_("Delete scanned pages")))
+    return await reload_pile(session, pile)
+
+
+async def delete_print_run(session: Session, *, course: int, assignment: int, run: RecordRow) -> None:
+    """Delete a print run, after which its copies cannot be read.
+
+    Raises:
+        InvalidInputError: The pile has pages of it, or the user cannot see the pile to check that.
+    """
+    await require_online(session)
+    pile = await load_pile(session, course=course, assignment=assignment)
+    if not pile.can_edit:
+        raise InvalidInputError(Outcome.NOT_STAFF.message)
+    codes = [code for page in pile.pages.values() for code in (page.scan.reading.code, page.placement.code)]
+    if any(code is not None and run_slot(code.run) == run.slot for code in codes):
+        raise InvalidInputError(
+            _("Pages of this print run have been scanned, so it cannot be deleted."),
+            hint=_("Discard and delete them on the Scripts page first."),
+        )
+    for sent in await delete_records(session, [run]):
+        await commit(session, sent)
+
+
 async def accept_missing(
     session: Session, pile: Pile, student: int, code: PageCode, *, is_accepted: bool = True
 ) -> Pile:
@@ -214,7 +249,7 @@ async def confirm_scripts(session: Session, pile: Pile, student: int | None = No
 
     Raises:
         InvalidInputError: `student` has a problem that prevents it.
-        CommandRejectedError: A colleague has moved one of the pages. The other scripts were saved.
+        CommandRejectedError: A colleague has changed one of them since `pile`. The other scripts were saved.
     """
     await require_online(session)
     if student is not None and pile.students[student].is_blocked:
@@ -224,8 +259,20 @@ async def confirm_scripts(session: Session, pile: Pile, student: int | None = No
             hint=_("Resolve its problems, then confirm it."),
         )
     ready = [each for each in pile.students.values() if each.can_confirm and student in (None, each.student)]
-    await _save_scripts(session, pile, ready)
-    return await reload_pile(session, pile)
+    current = await reload_pile(session, pile)
+    overtaken = [each for each in ready if not _is_unchanged(each, current)]
+    unsaved = [current.students[each.student] for each in ready if each not in overtaken]
+    await _save_scripts(session, current, [each for each in unsaved if each.can_confirm])
+    if overtaken:
+        raise CommandRejectedError(Outcome.PAGE_MOVED, Outcome.PAGE_MOVED.message, location=overtaken[0].name)
+    return await reload_pile(session, current)
+
+
+def _is_unchanged(reviewed: StudentPages, current: Pile) -> bool:
+    student = current.students.get(reviewed.student)
+    if student is None or student.proposed != reviewed.proposed:
+        return False
+    return student.is_confirmed or student.problems == reviewed.problems
 
 
 async def reload_pile(session: Session, pile: Pile) -> Pile:
@@ -249,6 +296,7 @@ def _assignments(pile: Pile, pages: Sequence[int], student: int) -> list[PageEdi
 
 async def _edit(session: Session, before: Pile, edits: Sequence[PageEdit]) -> Pile:
     await require_online(session)
+    edits = _complete_moves(before, edits)
     await _send_edits(session, before, edits)
     after = await reload_pile(session, before)
     edited = {edit.page for edit in edits}
@@ -263,6 +311,42 @@ async def _edit(session: Session, before: Pile, edits: Sequence[PageEdit]) -> Pi
     await delete_records(session, emptied)
     await _save_scripts(session, after, changed)
     return await reload_pile(session, after)
+
+
+def _complete_moves(pile: Pile, edits: Sequence[PageEdit]) -> list[PageEdit]:
+    """Add what must change when pages leave their student.
+
+    The scans that a page replaced go with it, because a released script may still show them. A code that
+    staff gave it is cleared unless it stays with its copy, or it would be scored against that copy's draw.
+    """
+    destinations = {edit.page: edit.student for edit in edits if edit.student is not None}
+    read_copies = {
+        (page.copy, destinations.get(page.id, page.placement.student))
+        for page in pile.pages.values()
+        if page.scan.reading.code is not None and not page.is_identified_by_hand
+    }
+    completed = {edit.page: edit for edit in edits}
+    for edit in edits:
+        page = pile.pages.get(edit.page)
+        if page is None or edit.student in (None, page.placement.student):
+            continue
+        if page.is_identified_by_hand and edit.code is None and (page.copy, edit.student) not in read_copies:
+            completed[page.id] = replace(edit, clears_code=True)
+        for scan in _replaced_scans(pile, page):
+            completed.setdefault(scan, PageEdit(scan, student=edit.student))
+    return list(completed.values())
+
+
+def _replaced_scans(pile: Pile, page: PilePage) -> list[int]:
+    """Return the IDs of the scans of the same printed page that its student's script no longer uses."""
+    if page.code is None or page.placement.state is not PageState.IN_USE:
+        return []
+    return [
+        other.id
+        for other in pile.discarded
+        if other.placement.state is PageState.REPLACED
+        and (other.code, other.placement.student) == (page.code, page.placement.student)
+    ]
 
 
 def _emptied_scripts(before: Pile, after: Pile) -> list[RecordRow]:

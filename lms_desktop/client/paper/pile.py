@@ -5,14 +5,16 @@ unconfirmed page may be anyone's.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property
 
-from lms_desktop.assessment.paper.layout import PageCode, PrintedCopy, PrintLayout
+from msgspec.structs import replace
+
+from lms_desktop.assessment.paper.layout import PageCode, PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem, PageReading
-from lms_desktop.assessment.paper.sorting import CopyId
+from lms_desktop.assessment.paper.sorting import CopyId, SortedScans, sort_scans
 from lms_desktop.client.paper.print_runs import load_layout, load_print_runs
 from lms_desktop.client.paper.scripts import load_scripts
 from lms_desktop.client.records import LoadedRecord, load_records
@@ -44,6 +46,11 @@ class PilePage:
     def code(self) -> PageCode | None:
         """The printed page that it counts as. An extra page has none."""
         return None if self.placement.is_extra else self.placement.code or self.scan.reading.code
+
+    @property
+    def is_identified_by_hand(self) -> bool:
+        """Whether staff gave it a code that was not read from it."""
+        return self.placement.code not in (None, self.scan.reading.code)
 
     @property
     def copy(self) -> CopyId | None:
@@ -83,7 +90,7 @@ class ScriptProblem:
     Attributes:
         pages: The pages concerned. Repeated scans are oldest first.
         code: The printed page that is missing or repeated.
-        is_blocking: It prevents confirming. Only a rescan does not: another file with the same marks.
+        is_blocking: It prevents confirming. Only a rescan does not: a later import with the same marks.
     """
 
     kind: ScriptProblemKind
@@ -212,7 +219,7 @@ async def load_pile(session: Session, *, course: int, assignment: int, previous:
     shown = enrolled | placed.keys() | scripts.keys()
     students = {
         member.person: _review(
-            member, placed[member.person], runs, lost[member.person], scripts.get(member.person)
+            member, placed[member.person], runs, lost[member.person], scripts.get(member.person), pages.keys()
         )
         for member in members
         if not member.staff and member.person in shown
@@ -260,72 +267,52 @@ def _review(
     runs: Mapping[str, LoadedRun],
     lost: set[PageCode],
     confirmed: LoadedRecord[Script] | None,
+    existing: Container[int],
 ) -> StudentPages:
     """Derive a student's script and its problems from the pages that are placed with them, in order."""
     in_use = [page for page in placed if page.placement.state is PageState.IN_USE]
-    scans: defaultdict[PageCode, list[PilePage]] = defaultdict(list)
-    for page in sorted(in_use, key=lambda scan: scan.import_order):
-        if page.code is not None and _is_printed(page.code, runs):
-            scans[page.code].append(page)
-    older = {page.id for repeated in scans.values() for page in repeated[:-1]}
+    scans = sorted(in_use, key=lambda page: page.import_order)
+    result = sort_scans([page.code for page in scans], [run.layout for run in runs.values()])
+    repeats = _find_repeats(result, scans)
+    older = {page.id for repeat in repeats for page in repeat.pages[:-1]}
     pages = tuple(page for page in in_use if page.id not in older)
-    copy = _main_copy(list(scans))
-    gaps = [code for code in _page_codes(copy, runs) if code not in scans]
+    copy = max(result.copies, key=lambda each: result.copies[each].page_count, default=None)
+    gaps = [] if copy is None else [PageCode(*copy, number) for number in result.copies[copy].missing]
 
     problems = [ScriptProblem(ScriptProblemKind.MISSING, code=code) for code in gaps if code not in lost]
-    problems += _find_repeats(scans)
-    problems += _find_strays(pages, copy, runs)
+    problems += repeats
+    problems += _find_strays(pages, {scans[index].id for index in result.unknown}, copy, runs)
     if pages and confirmed is not None and confirmed.content.is_absent:
         problems.append(ScriptProblem(ScriptProblemKind.ABSENT, pages))
     if len(pages) > MAX_SCRIPT_PAGES:
         problems.append(ScriptProblem(ScriptProblemKind.TOO_LONG, pages[MAX_SCRIPT_PAGES:]))
-    proposed = _build_script([_script_page(page, copy, runs, placed) for page in pages], copy, runs, gaps)
+    script_pages = [_script_page(page, copy, runs, placed) for page in pages]
+    if confirmed is not None:
+        script_pages = _keep_deleted_scans(script_pages, confirmed.content, existing)
+    proposed = _build_script(script_pages, copy, runs, gaps)
     return StudentPages(member, pages, copy, tuple(problems), proposed, confirmed)
 
 
-def _is_printed(code: PageCode, runs: Mapping[str, LoadedRun]) -> bool:
-    return code.run in runs and runs[code.run].layout.page(code) is not None
-
-
-def _main_copy(codes: Sequence[PageCode]) -> CopyId | None:
-    """Return the copy that has most of these pages, or the earliest scanned of several."""
-    copies = [CopyId(code.run, code.copy) for code in codes]
-    return max(copies, key=copies.count, default=None)
-
-
-def _printed_copy(copy: CopyId, runs: Mapping[str, LoadedRun]) -> PrintedCopy:
-    return runs[copy.run].layout.copies[copy.copy - 1]
-
-
-def _page_codes(copy: CopyId | None, runs: Mapping[str, LoadedRun]) -> list[PageCode]:
-    if copy is None:
-        return []
-    count = len(_printed_copy(copy, runs).pages)
-    return [PageCode(copy.run, copy.copy, number) for number in range(1, count + 1)]
-
-
-def _find_repeats(scans: Mapping[PageCode, Sequence[PilePage]]) -> list[ScriptProblem]:
-    return [
-        ScriptProblem(
-            ScriptProblemKind.REPEATED,
-            tuple(repeated),
-            code,
-            is_blocking=not _is_rescan(repeated[-1].scan, repeated[-2].scan),
-        )
-        for code, repeated in scans.items()
-        if len(repeated) > 1
-    ]
+def _find_repeats(result: SortedScans, scans: Sequence[PilePage]) -> list[ScriptProblem]:
+    problems = []
+    for copy, sorted_copy in result.copies.items():
+        for number, indexes in sorted_copy.repeated.items():
+            *older, newest = (scans[index] for index in indexes)
+            is_rescan = all(_is_rescan(newest.scan, old.scan) for old in older)
+            code = PageCode(*copy, number)
+            problems.append(ScriptProblem(ScriptProblemKind.REPEATED, (*older, newest), code, not is_rescan))
+    return problems
 
 
 def _is_rescan(new: StoredScan, old: StoredScan) -> bool:
-    """Scans from one file, or with different clear marks, may be two students' photocopies of one copy."""
+    """Scans from one file or import, or with other clear marks, may be two students' photocopies."""
     groups = zip(new.reading.bubbles, old.reading.bubbles, strict=False)
     agree = all(a.needs_review or b.needs_review or a.marked == b.marked for a, b in groups)
-    return agree and new.file != old.file
+    return agree and new.file != old.file and new.imported_at != old.imported_at
 
 
 def _find_strays(
-    pages: Sequence[PilePage], copy: CopyId | None, runs: Mapping[str, LoadedRun]
+    pages: Sequence[PilePage], unknown: set[int], copy: CopyId | None, runs: Mapping[str, LoadedRun]
 ) -> list[ScriptProblem]:
     """Find the pages that are neither extra nor part of the student's copy."""
     is_quiz = any(printed.seed for run in runs.values() for printed in run.layout.copies)
@@ -333,7 +320,7 @@ def _find_strays(
     problems = []
     foreign = []
     for page in pages:
-        if page.code is not None and _is_printed(page.code, runs):
+        if page.id not in unknown:
             if page.copy != copy:
                 foreign.append(page)
         elif not page.placement.is_extra and (expects_codes or _shows_codes(page)):
@@ -354,7 +341,7 @@ def _build_script(
         return Script(pages=tuple(pages))
     return Script(
         pages=tuple(pages),
-        seed=_printed_copy(copy, runs).seed,
+        seed=runs[copy.run].layout.copies[copy.copy - 1].seed,
         missing=tuple(code.page for code in gaps),
         questions=runs[copy.run].record.questions,
     )
@@ -381,3 +368,16 @@ def _aligned_scans(page: PilePage, placed: Sequence[PilePage]) -> tuple[int, ...
     same = [other for other in placed if other.code == other.scan.reading.code == page.code]
     aligned = [other for other in same if other.id != page.id and other.scan.reading.is_straightened]
     return tuple(other.id for other in sorted(aligned, key=lambda scan: scan.import_order)[-MAX_RESCANS:])
+
+
+def _keep_deleted_scans(
+    pages: Sequence[ScriptPage], confirmed: Script, existing: Container[int]
+) -> list[ScriptPage]:
+    """Let a rescan keep the annotations that it inherited, once the scan that it replaced is deleted."""
+    inherited = {page.id: page.replaces for page in confirmed.pages}
+    kept = []
+    for page in pages:
+        earlier = inherited.get(page.id, ())
+        is_only_deletion = tuple(scan for scan in earlier if scan in existing) == page.replaces
+        kept.append(replace(page, replaces=earlier) if is_only_deletion else page)
+    return kept

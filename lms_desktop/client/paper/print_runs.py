@@ -38,8 +38,12 @@ async def save_print_run(
     await session.require_supported(layout)
     blob = await upload_blob(session, encode(layout))
     run = PrintRun(layout.run, tuple(students), blob, options, questions)
-    slot = int(layout.run, _RUN_ID_BASE)
-    return await save_record(session, run, course=course, assignment=assignment, slot=slot)
+    return await save_record(session, run, course=course, assignment=assignment, slot=run_slot(layout.run))
+
+
+def run_slot(run: str) -> int:
+    """Return the slot of the record of the print run with this ID."""
+    return int(run, _RUN_ID_BASE)
 
 
 async def load_print_runs(session: Session, *, course: int, assignment: int) -> list[LoadedRecord[PrintRun]]:

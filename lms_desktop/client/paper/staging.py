@@ -1,6 +1,7 @@
 """Adds pages that have been read to the pile, and proposes whose they are."""
 
 from collections import defaultdict, deque
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final, Self
 
@@ -9,7 +10,7 @@ from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.assessment.paper.sorting import CopyId
 from lms_desktop.client.batch import commit, settle_outbox
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.paper.pile import Pile, load_pile
+from lms_desktop.client.paper.pile import Pile, PilePage, load_pile
 from lms_desktop.client.records import save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
@@ -88,7 +89,7 @@ class PageStager:
         return [run.layout for run in self._pile.runs.values()]
 
     def has(self, source: PageSource) -> bool:
-        """Return whether the page was imported before, even if it has been discarded or erased since."""
+        """Return whether the page was imported before, even if discarded or erased, but not deleted."""
         return source.page in self._stored
 
     async def add(
@@ -146,17 +147,23 @@ class PageStager:
 
 
 def _copy_owners(pile: Pile, students: set[int]) -> dict[CopyId, int]:
-    """Return who has each copy's scanned pages, or else for whom it was printed. Several holders are none."""
+    """Return who has each copy's pages, or had its discarded ones, or else for whom it was printed.
+
+    A copy with several holders has no owner.
+    """
     owners = {
         CopyId(run_id, number): student
         for run_id, run in pile.runs.items()
         for number, student in enumerate(run.record.students, 1)
         if student in students
     }
+    in_use = [page for page in pile.pages.values() if page.placement.state is PageState.IN_USE]
+    return owners | _copy_holders(pile.discarded) | _copy_holders(in_use)
+
+
+def _copy_holders(pages: Iterable[PilePage]) -> dict[CopyId, int]:
     holders: defaultdict[CopyId, set[int]] = defaultdict(set)
-    for page in pile.pages.values():
-        if page.copy is not None and page.placement.state is PageState.IN_USE:
+    for page in pages:
+        if page.copy is not None:
             holders[page.copy].add(page.placement.student)
-    for copy, holding in holders.items():
-        owners[copy] = holding.pop() if len(holding) == 1 else UNASSIGNED
-    return owners
+    return {copy: holding.pop() if len(holding) == 1 else UNASSIGNED for copy, holding in holders.items()}

@@ -107,11 +107,11 @@ def _released_results(
     return tuple(results), size
 
 
-async def review_record(session: Session, review: bytes, digest: bytes) -> QuizReview:
+async def review_record(session: Session, review: bytes, digest: bytes, script: int) -> QuizReview:
     """Wrap the result of `encode_review`, uploading it if it is too large for the log."""
     if len(review) <= MAX_INLINE_REVIEW_BYTES:
-        return QuizReview(digest, unpad(review), padded_size=len(review) - 1)
-    return QuizReview(digest, blob=await upload_blob(session, review))
+        return QuizReview(digest, unpad(review), padded_size=len(review) - 1, script=script)
+    return QuizReview(digest, blob=await upload_blob(session, review), script=script)
 
 
 async def read_review(session: Session, stored: QuizReview) -> _ReviewContent:

@@ -27,6 +27,7 @@ from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.audit.rejections import is_recorded_rejection
 from lms_desktop.school.home_access.devices import DeviceGrant
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.paper.placements import PileDelete
 from lms_desktop.school.records import RecordSave
 from lms_desktop.school.rules import COMMAND_SPECS, PrincipalKind, is_erasable
 from lms_desktop.school.schema import Trait, without_content
@@ -236,7 +237,7 @@ class PurgeLookahead:
     """Incrementally scans committed entries for the purge that justifies an erased entry.
 
     Authors are checked only by their `author_kind`. People may purge anything. Machines may purge grants,
-    rejected commands, and commands that were followed by the erasure of a person.
+    rejected commands, and commands that were followed by the erasure of a person or a deletion of scans.
     Permission and signature are verified when the purge itself is applied.
     `outcome_at` gives the envelope hashes of entries from before a snapshot.
     """
@@ -293,6 +294,11 @@ class PurgeLookahead:
             return ()
         try:
             envelope = Envelope.parse(decode_payload(entry.payload)[0])
+            if (
+                envelope.kind == PileDelete.KIND
+                and self._author_kind(envelope.author) is PrincipalKind.PERSON
+            ):
+                self._last_erasure = entry.index
             if envelope.kind != Purge.KIND:
                 return ()
             purge = decode(Purge, envelope.body)

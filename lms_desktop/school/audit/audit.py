@@ -57,8 +57,8 @@ from lms_desktop.wire import Record
 class Purge(Command):
     """Permanently erase the text, ciphertexts, keys and files of log entries (administrators).
 
-    The entries' existence, authors and effects remain. A machine may purge only grants that have ended, and
-    content that predates its person's erasure.
+    The entries' existence, authors and effects remain. A machine may purge only grants that have ended,
+    deleted scans, and content that predates its person's erasure.
 
     Attributes:
         entries: Log indexes in ascending order. There may be none if `person` is set.

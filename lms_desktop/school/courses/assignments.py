@@ -17,7 +17,7 @@ from lms_desktop.school.courses.courses import (
     require_staff,
     require_staff_for_student,
 )
-from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course
+from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course, require_no_scans
 from lms_desktop.school.courses.materials import Files
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -382,10 +382,8 @@ def _require_type_can_change(db: Database, assignment: AssignmentInfo) -> None:
     sql = "SELECT 1 FROM school_assignments WHERE assignment = :id AND quiz IS NOT NULL"
     require_no_row(db, Outcome.INVALID, sql, params)
     if assignment.is_on_paper:
-        sql = """
-            SELECT 1 FROM school_records WHERE course = :course AND type = 'script' AND assignment = :id
-            UNION ALL SELECT 1 FROM school_page_placements WHERE assignment = :id AND state <> 2 -- discarded
-            """
+        require_no_scans(db, assignment.number)
+        sql = "SELECT 1 FROM school_records WHERE course = :course AND type = 'script' AND assignment = :id"
         require_no_row(db, Outcome.HAS_SCRIPTS, sql, params)
     else:
         sql = "SELECT 1 FROM school_submissions WHERE assignment = :id AND (NOT rejection OR accepted_at)"

@@ -206,7 +206,7 @@ _WORK_ACTIVITY = """
     SELECT 1 FROM school_submissions WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
-    UNION ALL SELECT 1 FROM school_page_placements WHERE assignment = :id
+        AND type <> 'lost-page' -- means nothing without the scans
     UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
     UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
     UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id AND author = student"""
@@ -295,8 +295,18 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
             require(not is_quiz or active_rules_version(db) >= 2, Outcome.QUIZ_PUBLISHED)
             sql = _QUIZ_ACTIVITY if is_quiz else activity_sql
             require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, sql, {"id": item, "course": course})
+            require_no_scans(db, item)
             return item_type, *row
     return "", "", None
+
+
+def require_no_scans(db: Database, assignment: int | None) -> None:
+    """Reject a change that would hide an assignment's scanned pages, including discarded ones."""
+    sql = """
+        SELECT 1 FROM school_assignments a CROSS JOIN school_records d
+            ON d.course = a.course AND d.type = 'scanned-page' AND d.assignment = a.stable_id
+        WHERE a.assignment = ? AND d.position NOT IN (SELECT position FROM school_erased)"""
+    require_no_row(db, Outcome.HAS_SCANS, sql, (assignment,))
 
 
 def _carry_over(db: Database, course: int, old: int | None, new: int) -> int:

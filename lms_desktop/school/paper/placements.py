@@ -4,6 +4,7 @@ Nodes can read this, like a record's address. That lets them move pages atomical
 scripts, and find a student's pages for an erasure by an administrator, who has no key to them.
 """
 
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Annotated, Final
 
@@ -12,17 +13,32 @@ from msgspec import Meta
 
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.assignments import require_assignment_staff
+from lms_desktop.school.courses.assignments import AssignmentInfo, require_assignment_staff
 from lms_desktop.school.courses.courses import require_ever_enrolled
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import schedule_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
-from lms_desktop.school.records import RecordAddress, delete_versions_with_part
-from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule, select_int
+from lms_desktop.school.records import (
+    RecordAddress,
+    delete_version,
+    delete_versions_with_part,
+    find_released_version,
+    withdraw_released_with_grade,
+)
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    register_tables,
+    require,
+    require_no_row,
+    rule,
+    select_int,
+)
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range
 from lms_desktop.wire import Count, Record, encode
 
 MAX_PILE_PAGES: Final = 5_000
-"""Per assignment, including the pages of scripts and discarded ones."""
+"""Per assignment, including the pages of scripts and discarded ones, but not deleted ones."""
 MAX_EDITS_PER_COMMAND: Final = 1_000
 UNASSIGNED: Final = 0
 """The student of a page that has none."""
@@ -41,6 +57,8 @@ class PageState(IntEnum):
     """Another scan of the same page is used. A script that has this one keeps it until its next version."""
     DISCARDED = 2
     """It is withdrawn from its script at once."""
+    DELETED = 3
+    """Set only by `PileDelete`. The placement remains to reject commands that were prepared earlier."""
 
 
 class PageEdit(Record):
@@ -71,10 +89,11 @@ class PageEdit(Record):
 class PileEdit(Command):
     """Atomically change where pages are (instructors).
 
-    If a page is discarded or leaves its student, the versions of their script that have it are deleted.
+    If a page is discarded or leaves its student, the versions of their script that have it are deleted. If
+    the student could see one, they also lose the annotations and quiz results that were released with it.
 
     Attributes:
-        is_import: These are an import's proposals, which never override a page's existing placement.
+        is_import: These are an import's proposals, which override a page's placement only if it was deleted.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -82,6 +101,15 @@ class PileEdit(Command):
     assignment: Number
     edits: Annotated[tuple[PageEdit, ...], length_range(1, MAX_EDITS_PER_COMMAND)]
     is_import: bool = False
+
+
+class PileDelete(Command):
+    """Delete pages that are not in use, and schedule the erasure of their scans (instructors)."""
+
+    TRAITS = Trait.RESTORABLE
+
+    assignment: Number
+    pages: Annotated[tuple[Number, ...], length_range(1, MAX_EDITS_PER_COMMAND)]
 
 
 register_tables("""
@@ -110,6 +138,7 @@ STUDENT_SCANS_SQL: Final = f"""
     CROSS JOIN school_records d ON {SCANS_OF_PLACEMENT_SQL}
     CROSS JOIN school_items i ON i.item = d.item WHERE p.student = :person"""
 """Selects the log index, command kind and size of the scans that are placed with ``:person``."""
+_EXISTS: Final = f"state <> {PageState.DELETED:d}"
 _UPDATE: Final = """
     UPDATE school_page_placements SET student = coalesce(:student, student), stack = coalesce(:stack, stack),
         rank = coalesce(:rank, rank), quarter_turns = coalesce(:quarter_turns, quarter_turns),
@@ -127,27 +156,29 @@ _UPDATE: Final = """
 )
 def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
+    require(assignment.is_on_paper, Outcome.NOT_ON_PAPER)
+    require(all(edit.state is not PageState.DELETED for edit in command.edits), Outcome.INVALID)
     pages = [edit.page for edit in command.edits]
     require(len(set(pages)) == len(pages), Outcome.DUPLICATE)
     for student in sorted({edit.student for edit in command.edits if edit.student}):
         require_ever_enrolled(db, assignment.course, student)
-    sql = f"""
-        SELECT page, student FROM school_page_placements
-        WHERE assignment = ? AND page IN {id_list_sql(pages)}"""
-    owners = dict(db.execute(sql, (assignment.number,)))
-    sql = "SELECT count(*) FROM school_page_placements WHERE assignment = ?"
+    if not command.is_import:
+        require_undeleted(db, assignment.number, pages)
+    owners = _find_owners(db, assignment.number, pages)
+    sql = f"SELECT count(*) FROM school_page_placements WHERE assignment = ? AND {_EXISTS}"
     total = select_int(db, sql, (assignment.number,)) + len(pages) - len(owners)
     require(total <= MAX_PILE_PAGES, Outcome.PILE_FULL)
 
     withdrawn: list[int] = []
     for edit in command.edits:
-        if command.is_import and edit.page in owners:
+        if edit.page not in owners:
+            _reset_placement(db, assignment, edit.page, PageState.IN_USE)
+        elif command.is_import:
             continue
-        _place(db, assignment.course, assignment.number, edit)
+        _place(db, assignment.number, edit)
         owner = owners.get(edit.page, UNASSIGNED)
         if edit.state is PageState.DISCARDED or edit.student not in (None, owner):
-            script = RecordAddress(assignment.course, assignment.number, owner, 0)
-            withdrawn += delete_versions_with_part(db, SCRIPT, script, edit.page)
+            withdrawn += _withdraw_page(db, assignment, owner, edit.page)
     return RuleResult(
         tuple(withdrawn),
         Changes.PAPER | Changes.GRADES if withdrawn else Changes.PAPER,
@@ -159,9 +190,73 @@ def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> Ru
     )
 
 
-def _place(db: Database, course: int, assignment: int, edit: PageEdit) -> None:
-    sql = "INSERT OR IGNORE INTO school_page_placements (assignment, page, course) VALUES (?, ?, ?)"
-    db.execute(sql, (assignment, edit.page, course))
+@rule(
+    PileDelete,
+    641,
+    N_("{who} tried to delete scanned pages."),
+    N_("{who} permanently deleted scanned pages of “{subject}” in “{course}”."),
+    since=2,
+)
+def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -> RuleResult:
+    """Skip pages that are unknown or already deleted. Reject it if a colleague has restored one."""
+    assignment = require_assignment_staff(db, command.assignment, ctx)
+    sql = f"""
+        SELECT 1 FROM school_page_placements
+        WHERE assignment = ? AND page IN {id_list_sql(command.pages)} AND state = {PageState.IN_USE:d}"""
+    require_no_row(db, Outcome.PAGE_IN_USE, sql, (assignment.number,))
+    sql = f"""
+        SELECT d.item, d.position FROM school_page_placements p
+        CROSS JOIN school_records d ON {SCANS_OF_PLACEMENT_SQL}
+        WHERE p.assignment = ? AND p.page = ? ORDER BY d.position"""
+    deleted: list[int] = []
+    for page, owner in _find_owners(db, assignment.number, command.pages).items():
+        deleted += _withdraw_page(db, assignment, owner, page)
+        for item, position in db.execute(sql, (assignment.number, page)).fetchall():
+            delete_version(db, item)
+            schedule_erasure(db, position)
+            deleted.append(item)
+        _reset_placement(db, assignment, page, PageState.DELETED)
+    return RuleResult(
+        tuple(deleted),
+        Changes.PAPER | Changes.GRADES,
+        course=assignment.course,
+        subject=assignment.title,
+        subject_index=assignment.position,
+        assignment=assignment.number,
+    )
+
+
+def require_undeleted(db: Database, assignment: int, pages: Sequence[int]) -> None:
+    """Reject the command if one of these pages has been deleted, and not imported again."""
+    sql = f"""
+        SELECT 1 FROM school_page_placements
+        WHERE assignment = ? AND page IN {id_list_sql(pages)} AND NOT {_EXISTS}"""
+    require_no_row(db, Outcome.PAGE_DELETED, sql, (assignment,))
+
+
+def _find_owners(db: Database, assignment: int, pages: Sequence[int]) -> dict[int, int]:
+    sql = f"""
+        SELECT page, student FROM school_page_placements
+        WHERE assignment = ? AND page IN {id_list_sql(pages)} AND {_EXISTS} ORDER BY page"""
+    return dict(db.execute(sql, (assignment,)))
+
+
+def _withdraw_page(db: Database, assignment: AssignmentInfo, student: int, page: int) -> list[int]:
+    """Delete the versions of a student's script that have a page, and return their IDs."""
+    script = RecordAddress(assignment.course, assignment.number, student, 0)
+    visible = find_released_version(db, SCRIPT, script)
+    deleted = delete_versions_with_part(db, SCRIPT, script, page)
+    if visible in deleted:
+        withdraw_released_with_grade(db, script, keep=SCRIPT)
+    return deleted
+
+
+def _reset_placement(db: Database, assignment: AssignmentInfo, page: int, state: PageState) -> None:
+    sql = "REPLACE INTO school_page_placements (assignment, page, course, state) VALUES (?, ?, ?, ?)"
+    db.execute(sql, (assignment.number, page, assignment.course, state))
+
+
+def _place(db: Database, assignment: int, edit: PageEdit) -> None:
     code = None if edit.code is None else encode(edit.code)
     db.execute(_UPDATE, {**msgspec.structs.asdict(edit), "code": code, "assignment": assignment})
 
@@ -189,7 +284,7 @@ def list_placements(db: Database, assignment: int) -> list[PlacementRow]:
     """Return the placements of an assignment's scanned pages, in no particular order."""
     sql = f"""
         SELECT p.*, EXISTS (SELECT 1 FROM school_records d WHERE {SCANS_OF_PLACEMENT_SQL}) AS is_stored
-        FROM school_page_placements p WHERE p.assignment = ?"""
+        FROM school_page_placements p WHERE p.assignment = ? AND {_EXISTS}"""
     return fetch_rows(PlacementRow, db.execute(sql, (assignment,)))
 
 
@@ -206,3 +301,26 @@ def get_page_student(db: Database, course: int, stable_id: int, page: int) -> li
         SELECT p.student FROM school_assignments a CROSS JOIN school_page_placements p
         ON p.assignment = a.assignment AND p.page = ? WHERE a.course = ? AND a.stable_id = ? AND p.student"""
     return fetch_rows(PageStudentRow, db.execute(sql, (page, course, stable_id)))
+
+
+class UnassignedScansRow(Row):
+    """How many of an assignment's scans are placed with nobody, including discarded ones."""
+
+    course_title: str
+    title: str
+    count: int
+
+
+@query
+def count_unassigned_scans(db: Database, student: int) -> list[UnassignedScansRow]:
+    """Return the scans that an erasure cannot attribute, in every course that a student was enrolled in."""
+    sql = f"""
+        SELECT c.title AS course_title, r.title, count(*) AS count FROM school_enrolments e
+        CROSS JOIN school_assignments t ON t.course = e.course
+        CROSS JOIN school_page_placements p ON p.assignment = t.assignment AND +p.student = {UNASSIGNED}
+        CROSS JOIN school_courses k ON k.course = e.course
+        CROSS JOIN school_revisions r ON r.revision = t.revision
+        CROSS JOIN school_revisions c ON c.revision = k.revision
+        WHERE e.student = ? AND EXISTS (SELECT 1 FROM school_records d WHERE {SCANS_OF_PLACEMENT_SQL})
+        GROUP BY t.assignment ORDER BY t.position"""
+    return fetch_rows(UnassignedScansRow, db.execute(sql, (student,)))

@@ -7,11 +7,17 @@ from msgspec import Meta
 from lms_desktop.assessment.paper.layout import MAX_PAGES, PageCode
 from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.i18n import N_
-from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.paper.placements import MAX_PILE_PAGES, SCANNED_PAGE, get_page_student
+from lms_desktop.school.courses.assignments import is_on_paper
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.paper.placements import (
+    MAX_PILE_PAGES,
+    SCANNED_PAGE,
+    get_page_student,
+    require_undeleted,
+)
 from lms_desktop.school.people.erasures import require_written_after_erasure
 from lms_desktop.school.records import RecordBlob, RecordContent, RecordPolicy, RecordSave
-from lms_desktop.school.rules import CommandContext
+from lms_desktop.school.rules import CommandContext, require, require_row
 from lms_desktop.school.schema import Database, Timestamp
 from lms_desktop.wire import Count, Number
 
@@ -49,7 +55,11 @@ class StoredScan(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a page that was waiting while its student's data was erased."""
+        """Reject a page that was waiting while it was deleted, or while its student's data was erased."""
+        sql = "SELECT assignment FROM school_assignments WHERE course = ? AND stable_id = ?"
+        (assignment,) = require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, command.address[:2])
+        require(is_on_paper(db, assignment), Outcome.NOT_ON_PAPER)
+        require_undeleted(db, assignment, [command.slot])
         for row in get_page_student(db, command.course, command.address.assignment, command.slot):
             require_written_after_erasure(db, row.student, command.content.erasure_stamp)
 

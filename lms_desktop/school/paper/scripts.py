@@ -80,9 +80,18 @@ class Script(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a version with a page that was moved or discarded after its author loaded the pile."""
+        """Reject a version that a colleague's changes have overtaken.
+
+        One of its pages has been moved or set aside, or it records an absence over a confirmed script.
+        """
         require(command.slot == 0, Outcome.INVALID)
         sql = f"""
             SELECT 1 FROM school_page_placements WHERE assignment = ? AND page IN {id_list_sql(command.parts)}
-                AND (student <> ? OR state = {PageState.DISCARDED:d})"""
+                AND (student <> ? OR state <> {PageState.IN_USE:d})"""
         require_no_row(db, Outcome.PAGE_MOVED, sql, (command.assignment, command.student))
+        if not command.parts:
+            sql = f"""
+                SELECT 1 FROM school_records d CROSS JOIN school_record_parts r ON r.item = d.item
+                CROSS JOIN school_page_placements p ON p.assignment = d.assignment AND p.page = r.part
+                WHERE d.course = ? AND d.type = '{SCRIPT}' AND d.assignment = ? AND d.student = ?"""
+            require_no_row(db, Outcome.SCRIPT_CONFIRMED, sql, command.address[:3])

@@ -43,7 +43,7 @@ def require_written_after_erasure(db: Database, person: int, stamp: int) -> None
 
 
 def schedule_erasure(db: Database, index: int) -> None:
-    """Let a machine purge a log entry whose content predates an erasure that did not name it."""
+    """Let a machine purge a log entry that was deleted, or that predates an erasure that did not name it."""
     db.execute("INSERT OR IGNORE INTO school_scheduled_erasures VALUES (?)", (index,))
 
 

@@ -163,7 +163,10 @@ class QuizMark(RecordContent):
 
 
 class QuizReview(RecordContent):
-    """The results of a student's counted attempt, inline or, if large, in `blob`. `digest` is their hash."""
+    """The results of a student's counted attempt, inline or, if large, in `blob`. `digest` is their hash.
+
+    On paper, `script` is the `page_digest` of the script that was scored. It is released only with that one.
+    """
 
     TYPE = "quiz-review"
     REMOTE = True
@@ -182,6 +185,7 @@ class QuizReview(RecordContent):
     inline: Annotated[bytes, Meta(max_length=MAX_INLINE_REVIEW_BYTES)] = b""
     blob: RecordBlob | None = None
     padded_size: Annotated[int, Meta(ge=0, le=MAX_INLINE_REVIEW_BYTES)] = 0
+    script: Annotated[Count, Since(2)] = 0
 
     @classmethod
     def is_remote_for(cls, db: Database, assignment: int) -> bool:

@@ -13,9 +13,10 @@ from lms_desktop.school import limits
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import escape_mnemonics, label, named
+from lms_desktop.views.widgets.common import Banner, escape_mnemonics, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 
+MAX_TESTS_LISTED = 3
 RETAINED_NOTICE = N_(
     "Not erased: the owner, date and size of each submission, question and grade, and any receipts or "
     "files saved outside the app."
@@ -120,6 +121,8 @@ class ErasePersonDialog(_EraseDialog):
             _("Replace their name and username"),
         )
         self.add(self._build_summary())
+        if content.unassigned:
+            self.add(self._build_scan_warning())
         if content.published:
             kept = _("The grades, attendance and report cards that they entered for students are kept.")
             self.add(self.published, label(kept, "muted", wrap=True))
@@ -144,6 +147,23 @@ class ErasePersonDialog(_EraseDialog):
         if self._content.file_bytes:
             lines.append(_("{size} of files in total").format(size=format_size(self._content.file_bytes)))
         return label("\n".join((heading, *(f"•  {line}" for line in lines))), wrap=True)
+
+    def _build_scan_warning(self) -> QWidget:
+        tests = self._content.unassigned
+        lines = [
+            _(
+                "Scanned pages that are assigned to nobody are not erased, and some may be this student's. "
+                "Ask the instructors to assign or delete them first:"
+            )
+        ]
+        for test in tests[:MAX_TESTS_LISTED]:
+            pages = ngettext("{n} page", "{n} pages", test.count).format(n=test.count)
+            lines.append(f"•  {test.course_title} · {test.title} · {pages}")
+        if len(tests) > MAX_TESTS_LISTED:
+            lines.append("•  …")
+        banner = named(Banner(), "erase_person.scans", _("Scanned pages"))
+        banner.set_message("\n".join(lines), "warning")
+        return banner
 
     @property
     def entries(self) -> Sequence[int]:

@@ -93,6 +93,15 @@ class PileEditor(QObject):
             finally:
                 self.changed.emit()
 
+    async def delete(self, pages: Sequence[int]) -> None:
+        """Permanently delete discarded pages, after the queued changes. It cannot be undone."""
+        text = ngettext("{n} page deleted", "{n} pages deleted", len(pages)).format(n=len(pages))
+        async with self._lock:
+            await self._apply(partial(arranging.delete_pages, pages=pages), text)
+            steps = [step for step in self._undo_steps if set(pages).isdisjoint(step[1])]
+            self._undo_steps = deque(steps, maxlen=MAX_UNDO_STEPS)
+        self.changed.emit()
+
     def undo(self) -> None:
         """Undo the last change, even if it is still queued."""
         self._context.run_in_background(self._undo())

@@ -13,7 +13,7 @@ from lms_desktop.assessment.paper.readings import PageProblem
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.pile import PilePage
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.paper.placements import UNASSIGNED
+from lms_desktop.school.paper.placements import UNASSIGNED, PageState
 from lms_desktop.views.paper.dialogs import SplitPagesDialog
 from lms_desktop.views.paper.editor import PileEditor
 from lms_desktop.views.paper.images import ScanImages
@@ -22,6 +22,7 @@ from lms_desktop.views.paper.page_groups import PageGroup, group_pages, student_
 from lms_desktop.views.paper.preview import ScanPreview
 from lms_desktop.views.paper.student_picker import StudentChoice, StudentPicker
 from lms_desktop.views.widgets.common import button, icon_button, make_splitter, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.screen_reader import announce
@@ -53,6 +54,7 @@ class PagesTab(QWidget):
             ("unassign", _("Unassign"), "", "", self._unassign),
             ("discard", _("Discard pages"), "Del", "", self._discard),
             ("restore", _("Restore"), "", "", self._restore),
+            ("delete", _("Delete permanently ..."), "", "", self._ask_to_delete),
         ):
             self._add_command(name, text, keys, icon_name, run)
         buttons = (control for _action, control in self._commands.values())
@@ -164,6 +166,7 @@ class PagesTab(QWidget):
             "unassign": any(page.placement.student != UNASSIGNED for page in pages),
             "discard": not discarded.issuperset(self._selected),
             "restore": not discarded.isdisjoint(self._selected),
+            "delete": discarded.issuperset(self._selected),
         }
 
     def _next_stack(self, pages: Collection[int]) -> PageGroup | None:
@@ -304,6 +307,19 @@ class PagesTab(QWidget):
     def _restore(self) -> None:
         pages = self._selected
         self._editor.edit_pages(pages, partial(arranging.restore_pages, pages=pages), _("Pages restored"))
+
+    def _ask_to_delete(self) -> None:
+        pages = self._selected
+        count = len(pages)
+        title = ngettext("Delete {n} page permanently?", "Delete {n} pages permanently?", count)
+        text = _("The scans are erased from every computer, but not from backups. You can import them again.")
+        review = self._editor.review
+        placements = [page.placement for page in self._pile_pages(pages)]
+        if any(each.state is PageState.REPLACED and each.student in review.released for each in placements):
+            warning = _("A student who still sees one of them loses their script until you release it again.")
+            text = f"{text} {warning}"
+        prompt = ConfirmPrompt(title.format(n=count), text, _("&Delete"), danger=True)
+        confirm(self, "delete_pages", prompt, self._messages, partial(self._editor.delete, pages))
 
     def _select_after(self, pages: Sequence[int]) -> None:
         """Keep the cursor where the user is working, when the selected pages move away."""

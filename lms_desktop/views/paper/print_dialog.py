@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple, cast, get_args
 
@@ -19,8 +20,10 @@ from lms_desktop.client.coursework.printing import (
 )
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import safe_file_name, write_file
+from lms_desktop.client.paper.print_runs import load_print_runs
 from lms_desktop.documents.paper.printing import MAX_PDF_BYTES, PageSize, PrintOptions
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.paper.print_runs_dialog import PrintRunsDialog
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.pdf_viewer import PdfViewer
 from lms_desktop.views.viewer.printing import ExactPrint, print_pdf
@@ -159,16 +162,34 @@ class PrintTestDialog(Dialog):
         self._save = button(_("&Save as PDF ..."), "print_test.save", on_click=self._choose_destination)
         self.footer.insertWidget(self.footer.indexOf(self.submit_button), self._save)
         self._save.stackUnder(self.submit_button)  # `tab_order` follows the order of children
+        self._runs = button(_("&Earlier runs ..."), "print_test.runs", kind="quiet", on_click=self._list_runs)
         self._progress = named(QProgressBar(textVisible=False), "print_test.progress", _("Progress"))
         self._status = label("", "muted", wrap=True)
         self.footer.insertWidget(0, wrap_layout(hbox(self._progress, self._status)), 3)
 
         preview = vbox(hbox(self._documents, None, self._sheets, gap=12), self.viewer, stretch=1)
-        columns = hbox(vbox(self._form_fields, self._warnings, None, gap=12), preview, gap=24)
+        choices = vbox(self._form_fields, self._warnings, None, hbox(self._runs, None), gap=12)
+        columns = hbox(choices, preview, gap=24)
         columns.setStretch(0, 1)
         columns.setStretch(1, 2)
         self.add(columns)
+        self._runs.setVisible(bool(source.runs))
         self.finished.connect(lambda _result: self.viewer.close_document())
+        self._prepare_again()
+
+    def _list_runs(self) -> None:
+        self.tasks.start(self._open_runs(), key="runs", on_error=self.show_error)
+
+    async def _open_runs(self) -> None:
+        row = self._source.row
+        runs = await load_print_runs(self._context.session, course=row.course, assignment=row.assignment)
+        PrintRunsDialog(self, self._context, row, runs, self._forget_run).open()
+
+    def _forget_run(self, deleted: str) -> None:
+        """Make a new run, in case it was the one that is shown."""
+        self._source = replace(
+            self._source, runs=tuple(run for run in self._source.runs if run.run != deleted)
+        )
         self._prepare_again()
 
     # Preparing

@@ -8,6 +8,7 @@ from PySide6.QtGui import QDragEnterEvent, QDropEvent
 from PySide6.QtWidgets import QPushButton, QStackedWidget, QTabWidget
 
 from lms_desktop.client.coursework.printing import load_print_source
+from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rubrics import are_names_hidden
 from lms_desktop.client.grading.script_questions import count_progress
@@ -115,6 +116,8 @@ class ScriptsPage(Page):
         self._undo = icon_button("undo", "scripts.undo", _("Undo"), self.editor.undo)
         shortcut(self, "Ctrl+Z", self.editor.undo, inside=True)
         self._notice = Banner()
+        check = button(_("Check grades"), "scripts.check_grades", on_click=self._grade.click)
+        self._outdated = Banner(action=check)
         self._body = QStackedWidget()
         self._body.addWidget(self.tabs)
         self._body.addWidget(self._build_cover())
@@ -127,7 +130,7 @@ class ScriptsPage(Page):
             margins=(24, 12, 24, 8),
             stretch=2,
         )
-        self.set_content(ContentWithNotices(wrap_layout(content), self._notice))
+        self.set_content(ContentWithNotices(wrap_layout(content), self._outdated, self._notice))
         self.setAcceptDrops(True)
         if self._job is not None:
             self._job.on_change = self._on_import_changed
@@ -175,6 +178,7 @@ class ScriptsPage(Page):
         self._thumbnails.retry()
         await self.editor.load()
         self.course_id = self.editor.review.row.course
+        await self._show_outdated_grades()
         if not self.is_loaded:
             self.imports.show_job(self._job)
             self._open_first_tab()
@@ -190,6 +194,18 @@ class ScriptsPage(Page):
         """An import would reload the whole pile after each page, so the page waits for its end."""
         if not self._is_importing:
             super().on_changes(changes)
+
+    async def _show_outdated_grades(self) -> None:
+        count = 0
+        if released := self.editor.review.released:
+            grading = await load_grading_list(self.session, assignment=self._route.key, students=released)
+            count = sum(row.is_script_changed_since_release for row in grading.rows)
+        text = ngettext(
+            "{n} student still sees a grade from before their script changed. Check it and release it again.",
+            "{n} students still see grades from before their scripts changed. Check and release them again.",
+            count,
+        )
+        self._outdated.set_message(text.format(n=count) if count else "", "danger")
 
     def on_leave(self) -> None:
         self._images.stop()

@@ -21,11 +21,11 @@ def test_shuffled_scans_show_what_is_missing_and_repeated() -> None:
     codes = [PageCode(RUN, 1, 3), PageCode(LATER_RUN, 1, 1), PageCode(RUN, 1, 1), PageCode(RUN, 1, 3)]
     copies = sort_scans(codes, LAYOUTS).copies
     first = copies[CopyId(RUN, 1)]
-    assert first.current == {1: 2, 3: 3}
+    assert first.page_count == 2
     assert first.missing == [2]
     assert first.repeated == {3: (0, 3)}
-    assert copies[CopyId(LATER_RUN, 1)].current == {1: 1}
-    assert [copy.is_scanned for copy in copies.values()] == [True, False, True]
+    assert copies[CopyId(LATER_RUN, 1)].scans == ((1,),)
+    assert len(copies) == 2
 
 
 @pytest.mark.parametrize(
@@ -34,7 +34,7 @@ def test_shuffled_scans_show_what_is_missing_and_repeated() -> None:
 def test_page_that_was_not_printed_goes_to_no_copy(code: PageCode | None) -> None:
     result = sort_scans([code], LAYOUTS)
     assert result.unknown == (0,)
-    assert not any(copy.is_scanned for copy in result.copies.values())
+    assert not result.copies
 
 
 _CODES = st.builds(PageCode, st.sampled_from([RUN, LATER_RUN]), st.integers(1, 3), st.integers(1, 4))

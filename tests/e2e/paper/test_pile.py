@@ -9,6 +9,8 @@ from lms_desktop.assessment.paper.sorting import CopyId
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.pile import ScriptProblemKind
+from lms_desktop.client.paper.print_runs import load_print_runs
+from lms_desktop.client.paper.staging import PageSource, PageStager
 from lms_desktop.client.records import read_blob
 from lms_desktop.school.outcomes import Outcome
 from tests.e2e.paper.room import PaperRoom, page_ids, problems
@@ -175,3 +177,78 @@ async def test_two_teachers_neither_lose_nor_duplicate_a_page(room: PaperRoom) -
     pile = await arranging.rotate_pages(teacher, stale, [second], 1)
     assert (page_ids(pile, room.mia), page_ids(pile, room.yusuf)) == ([first], [third, second])
     assert pile.pages[second].placement.quarter_turns == 1
+
+
+@async_test
+async def test_a_stale_confirmation_keeps_a_colleagues_choice(room: PaperRoom) -> None:
+    colleague = await room.add_colleague()
+    await room.print()
+    await room.scan(read_as(1, 1), read_as(1, 2))
+    stale, (photocopy,) = await room.scan(read_as(1, 2), file="later.jpg")
+    original = stale.students[room.mia].older_scans[0].id
+    await arranging.assign_pages(colleague, await room.pile(colleague), [original], room.yusuf)
+    with pytest.raises(CommandRejectedError):
+        await arranging.confirm_scripts(room.teacher, stale)
+    assert page_ids(await room.pile(), room.yusuf) == [original]
+    assert photocopy in page_ids(await room.pile(), room.mia)
+
+
+@async_test
+async def test_two_photos_of_one_page_in_one_import_need_a_decision(room: PaperRoom) -> None:
+    await room.print()
+    stager = await PageStager.start(room.teacher, course=room.course, assignment=room.assignment)
+    for sequence, page in enumerate((1, 2, 2)):
+        digest = bytes([sequence + 1]) * 32
+        await stager.add(PageSource(digest, digest, "photo.jpg", 0, sequence), read_as(1, page), b"1", b"1")
+    await stager.finish()
+    assert (await room.pile()).students[room.mia].is_blocked
+
+
+@async_test
+async def test_rescans_of_a_discarded_copy_go_to_the_student_who_wrote_on_it(room: PaperRoom) -> None:
+    await room.print()
+    pile, pages = await room.scan(read_as(1, 1), read_as(1, 2))
+    pile = await arranging.give_copy(room.teacher, pile, CopyId(RUN, 1), room.yusuf)
+    await arranging.discard_pages(room.teacher, pile, pages)
+    pile, rescans = await room.scan(read_as(1, 1), read_as(1, 2), file="rescan.pdf")
+    assert (page_ids(pile, room.mia), page_ids(pile, room.yusuf)) == ([], rescans)
+
+
+@async_test
+async def test_a_code_given_by_hand_moves_only_with_its_copy(room: PaperRoom) -> None:
+    teacher = room.teacher
+    await room.print()
+    pile, (_first, torn) = await room.scan(read_as(1, 1), None)
+    pile = await arranging.identify_page(teacher, pile, torn, room.mia, PageCode(RUN, 1, 2))
+    pile = await arranging.give_copy(teacher, pile, CopyId(RUN, 1), room.yusuf)
+    assert problems(pile, room.yusuf) == []
+    pile = await arranging.assign_pages(teacher, pile, [torn], room.mia)
+    assert problems(pile, room.mia) == [ScriptProblemKind.UNKNOWN]
+    assert pile.students[room.mia].proposed.seed == b""
+
+
+@async_test
+async def test_moving_a_rescan_withdraws_the_released_scan_of_the_same_sheet(room: PaperRoom) -> None:
+    teacher = room.teacher
+    _pile, (_mia_1, mia_2, *_others) = await room.confirm_both()
+    await room.release()
+    pile, rescans = await room.scan(read_as(1, 2), file="rescan.pdf")
+    pile = await arranging.confirm_scripts(teacher, pile)
+    pile = await arranging.attach_extra(teacher, pile, rescans, room.yusuf)
+    assert await room.seen_by(room.classroom.students[0]) is None
+    assert pile.pages[mia_2].placement.student == room.yusuf
+
+
+@async_test
+async def test_a_print_run_can_be_deleted_while_no_page_of_it_is_kept(room: PaperRoom) -> None:
+    teacher = room.teacher
+    where = {"course": room.course, "assignment": room.assignment}
+    await room.print()
+    (run,) = await load_print_runs(teacher, **where)
+    pile, pages = await room.scan(read_as(1, 1))
+    pile = await arranging.discard_pages(teacher, pile, pages)
+    with pytest.raises(InvalidInputError, match="have been scanned"):
+        await arranging.delete_print_run(teacher, run=run.row, **where)
+    await arranging.delete_pages(teacher, pile, pages)
+    await arranging.delete_print_run(teacher, run=run.row, **where)
+    assert (await room.pile()).runs == {}

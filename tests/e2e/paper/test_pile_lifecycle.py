@@ -96,6 +96,31 @@ async def test_erasing_a_student_erases_their_pages_wherever_they_are(room: Pape
 
 
 @async_test
+async def test_deleted_pages_leave_the_disk_and_can_be_imported_again(room: PaperRoom) -> None:
+    teacher = room.teacher
+    admin = room.classroom.admin
+    (node,) = room.classroom.school.nodes
+    await unenrol(teacher, course=room.course, student=room.mia)
+    pile, (letter, kept) = await room.scan(None, None)
+    pile = await arranging.assign_pages(teacher, pile, [kept], room.yusuf)
+    pile = await arranging.discard_pages(teacher, pile, [letter])
+    assert [row.count for row in (await find_personal_content(admin, person=room.mia)).unassigned] == [1]
+    scan = pile.pages[letter].scan
+
+    pile = await arranging.delete_pages(teacher, pile, [letter])
+    assert list(pile.pages) == [kept]
+    assert not (await find_personal_content(admin, person=room.mia)).unassigned
+
+    async def blobs_are_gone() -> bool:
+        return not any(has_blob(node, blob.manifest) for blob in (scan.blob, scan.thumbnail))
+
+    await eventually(blobs_are_gone)
+    pile, _pages = await room.scan(None, None)
+    assert [[page.id for page in stack] for stack in pile.stacks] == [[letter]]
+    assert await read_blob(teacher, pile.pages[letter].scan.blob) == page_jpeg(letter)
+
+
+@async_test
 async def test_a_page_that_was_waiting_during_an_erasure_is_rejected(room: PaperRoom) -> None:
     await room.print()
     decryptor = room.teacher.decryptor
@@ -200,7 +225,7 @@ async def test_pages_prevent_unpublishing_and_stay_with_a_student_who_left(room:
     content = (await get_assignment(teacher, room.assignment)).content
     with pytest.raises(CommandRejectedError) as rejection:
         await drafts.unpublish(teacher, course=room.course, item_id=room.assignment, content=content)
-    assert rejection.value.code == Outcome.HAS_STUDENT_ACTIVITY
+    assert rejection.value.code == Outcome.HAS_SCANS
     await arranging.confirm_scripts(teacher, pile)
     assert await room.scripts() == {room.mia: pages}
 

@@ -100,6 +100,11 @@ async def test_a_release_gives_only_the_selected_student_their_current_pages(roo
     await room.annotate(own, "Later")
     await room.annotate(misassigned, "Still about Yusuf")
     assert await room.visible() == ([own], ["Good", "Later"])
+    assert not (await room.row()).is_script_changed
+
+    await arranging.assign_pages(room.teacher, await room.pile(), [own], room.yusuf)
+    assert await room.visible() == (None, [])
+    assert (await room.row()).is_script_changed_since_release
 
 
 @async_test
@@ -125,6 +130,10 @@ async def test_a_rescan_waits_until_the_same_grade_is_released_again(room: Gradi
     assert details.grade is not None
     assert details.grade.content.points == 1500
     assert not (await room.row()).has_unreleased_changes
+
+    pile = await arranging.delete_pages(room.teacher, await room.pile(), [second])
+    assert pile.students[room.mia].is_confirmed
+    assert await room.visible() == ([first, rescan], ["Now legible", "Units?"])
 
 
 @async_test

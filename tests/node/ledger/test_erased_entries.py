@@ -16,6 +16,7 @@ from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Serv
 from lms_desktop.school.audit.audit import Purge
 from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.paper.placements import SCANNED_PAGE, PageEdit, PageState, PileDelete, PileEdit
 from lms_desktop.school.people.people import PersonAdd, Role
 from lms_desktop.school.records import RecordSave
 from lms_desktop.trust.envelope import ErasedPayload, Tombstone, encode_payload, erase_payload
@@ -25,7 +26,7 @@ from tests.node.endpoints import connected_endpoints
 from tests.node.ledger.test_purge import FakeHost, SignedLog, make_monitor, scenario
 from tests.node.log_builder import LedgerReplica, LogBuilder
 from tests.school.test_authorisation import Scenario
-from tests.school.world import ADMIN
+from tests.school.world import ADMIN, MACHINE_A, fake_encrypted_item
 from tests.support.polling import eventually
 
 __all__ = ["scenario"]
@@ -69,18 +70,35 @@ def test_non_erasable_kind_is_never_applied_erased() -> None:
     assert (replica.ledger.applied, replica.ledger.blocked_index) == (index - 1, index)
 
 
-def test_purge_signed_by_a_machine_is_ignored() -> None:
+@pytest.mark.parametrize("claims_deletion", [False, True])
+def test_purge_signed_by_a_machine_is_ignored(claims_deletion: bool) -> None:
     school = LogBuilder()
     lab = school.add_machine("lab-02", 4)
     invitation = SigningKey(school.bytes32()).public
     school.execute(school.admin, PersonAdd("Stu Dent", "stu", Role.STUDENT, invitation))
     index = len(school.entries)
+    school.execute(lab, PileDelete(1, (1,)) if claims_deletion else Void())
     school.execute(lab, Purge((index,), "By a machine"))
     body = PersonAdd("-", "stu", Role.STUDENT, invitation).body()
-    log = [*school.entries[: index - 1], _forged(school.entries[index - 1], body), school.entries[index]]
+    log = [*school.entries[: index - 1], _forged(school.entries[index - 1], body), *school.entries[index:]]
     replica = LedgerReplica()
     replica.apply(log)
     assert replica.ledger.blocked_index == index
+
+
+def test_deleted_scan_is_replayed_after_a_machine_purged_it(scenario: Scenario) -> None:
+    room = scenario.classroom
+    edit = scenario.commands[PileEdit]
+    assert isinstance(edit, PileEdit)
+    assignment = edit.assignment
+    builder = SignedLog(room.world)
+    builder.submit(room.instructor, PileEdit(assignment, (PageEdit(1, state=PageState.DISCARDED),)))
+    scan = RecordSave(SCANNED_PAGE, room.course, assignment, None, 1, None, fake_encrypted_item())
+    builder.submit(room.instructor, scan)
+    index = builder.replica.ledger.applied
+    builder.submit(room.instructor, PileDelete(assignment, (1,)))
+    assert builder.submit(MACHINE_A, Purge((index,), "Deleted"))[1] == Outcome.ACCEPTED
+    assert builder.replay().ledger.applied == builder.replica.ledger.applied
 
 
 def test_uncommitted_purge_is_ignored(scenario: Scenario, monkeypatch: pytest.MonkeyPatch) -> None:

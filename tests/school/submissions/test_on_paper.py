@@ -12,7 +12,6 @@ from lms_desktop.school.courses.assignments import (
 )
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.paper.placements import PageEdit, PageState, PileEdit
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import AttemptStart, current_quiz_manifests, get_quiz
 from lms_desktop.school.records import RecordSave
@@ -94,15 +93,6 @@ def test_an_assignment_with_scripts_stays_on_paper(classroom: Classroom) -> None
     item.world.accept(item.instructor, save)
     assert item.world.reject(item.instructor, AssignmentEdit(item.id, item.id, ESSAY)) is Outcome.HAS_SCRIPTS
     item.world.accept(item.instructor, AssignmentEdit(item.id, item.id, replace(PAPER, title="Test 1")))
-
-
-def test_an_assignment_stays_on_paper_until_its_pile_is_discarded(classroom: Classroom) -> None:
-    item = Dated(classroom, PAPER)
-    edit = AssignmentEdit(item.id, item.id, ESSAY)
-    item.world.accept(item.instructor, PileEdit(item.id, (PageEdit(1),), is_import=True))
-    assert item.world.reject(item.instructor, edit) is Outcome.HAS_SCRIPTS
-    item.world.accept(item.instructor, PileEdit(item.id, (PageEdit(1, state=PageState.DISCARDED),)))
-    item.world.accept(item.instructor, edit)
 
 
 def test_only_staff_learn_that_a_script_exists(classroom: Classroom) -> None:

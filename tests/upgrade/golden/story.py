@@ -462,7 +462,7 @@ class Story:
         await publish_quiz_draft(bank, slot, draft, publish_at=NO_DUE_DATE - 1)
 
     async def _sort_pile(self) -> None:
-        """Yusuf's second page is lost, and a page without a code is discarded."""
+        """Yusuf's second page is lost, and a page without a code is deleted."""
         staff = self.staff
         student = self.yusuf.person.number
         content = replace(self._assignment("On paper"), submission_type=SubmissionType.PAPER)
@@ -472,6 +472,7 @@ class Story:
             staff, course=self.course, assignment=assignment, readings=[read_as(1, 1), None], file="scan.pdf"
         )
         pile = await arranging.discard_pages(staff, pile, [stray])
+        pile = await arranging.delete_pages(staff, pile, [stray])
         pile = await arranging.accept_missing(staff, pile, student, PageCode(RUN, 1, 2))
         await arranging.confirm_scripts(staff, pile)
 

@@ -123,3 +123,11 @@ def test_an_own_pdf_is_printed_for_one_student_after_its_run_is_stored(open_app,
     omar.press("coursework.print")
     assert omar.find("print_test.page_size").currentText() == "Letter"
     assert omar.find("print_test.duplex").isChecked()
+
+    omar.press("print_test.runs")
+    runs = omar.dialog("print_runs")
+    assert not runs.submit_button.isEnabled()
+    runs.table.selectRow(0)
+    omar.press("print_runs.ok")
+    omar.wait_until_closed("print_runs")
+    assert stored_runs(omar) == []

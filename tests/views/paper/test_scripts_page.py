@@ -14,6 +14,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.assessment.paper.readings import PageProblem, PageReading
+from lms_desktop.client.audit.erasure import find_personal_content
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import staff
 from lms_desktop.client.grading.rubrics import set_names_hidden
@@ -21,8 +22,10 @@ from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.pile import Pile, load_pile
 from lms_desktop.client.paper.review import PileIssueKind
 from lms_desktop.client.paper.scripts import load_script, load_scripts
+from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.session import Session
 from lms_desktop.school.paper.print_runs import SPARE
+from lms_desktop.views.audit.erasure import ErasePersonDialog
 from lms_desktop.views.paper import images
 from lms_desktop.views.paper.student_picker import StudentChoice, match_students
 from lms_desktop.views.screen.page import Route
@@ -320,6 +323,34 @@ def test_changing_a_released_script_says_that_it_needs_another_release(sorter: S
     assert actor.page.pages.grid.groups[0].status == "Release again"
     seen = actor.run(load_script(room.students[0], student=mia, **sorter.where))
     assert [page.id for page in seen.content.pages] == [first, second]
+    actor.wait_for_text("1 student still sees a grade from before")
+    actor.press("scripts.check_grades")
+    assert actor.page.objectName() == "page.grading"
+
+
+def test_discarded_pages_are_deleted_after_a_confirmation(sorter: Sorter) -> None:
+    actor = sorter.actor
+    letter, kept = sorter.scan(None, None)
+    sorter.open()
+    sorter.select(letter)
+    assert not actor.find("scripts.delete").isEnabled()
+    actor.press("scripts.discard")
+    sorter.select(letter)
+    actor.press("scripts.delete")
+    actor.press("delete_pages.ok")
+    actor.wait_until_closed("delete_pages")
+    assert [ids for _title, ids in sorter.rows()] == [[kept]]
+    assert not actor.find("scripts.undo").isEnabled()
+
+
+def test_erasing_a_student_warns_of_unassigned_pages(sorter: Sorter) -> None:
+    actor = sorter.actor
+    admin = sorter.room.admin
+    sorter.scan(None, None)
+    (mia,) = (row for row in actor.run(list_accounts(admin)) if row.person == sorter.students[0])
+    content = actor.run(find_personal_content(admin, person=mia.person))
+    ErasePersonDialog(actor.page, actor.page.context, mia, content, lambda: None).open()
+    assert "Class test · 2 pages" in actor.visible_text(actor.dialog("erase_person"))
 
 
 def test_a_colleagues_change_keeps_the_selection_and_is_never_undone(sorter: Sorter) -> None:
