@@ -163,6 +163,56 @@ class QuizKey(Record):
             )
         return replace(self, items=(*self.items[:index], item, *self.items[index + 1 :]))
 
+    def arranged_like(self, earlier: "QuizKey") -> Self | None:
+        """Give the questions and options the indexes that they have in an earlier build of the quiz.
+
+        The same seed then draws the same questions from both. Answers, feedback and points may differ.
+
+        Returns:
+            None unless both ask the same questions, in the same slots.
+        """
+        is_shuffled = self.settings.shuffle_options
+        if is_shuffled != earlier.settings.shuffle_options or len(self.items) != len(earlier.items):
+            return None
+        by_source = {source: index for index, source in enumerate(self.sources)}
+        added = [by_source[source] for source in sorted(by_source.keys() - set(earlier.sources))]
+        arranged: dict[int, QuizItem] = {}  # by index in `self`, in the order of `earlier`
+        for source, old in zip(earlier.sources, earlier.items, strict=False):
+            for index in [by_source[source]] if source in by_source else added:  # a correction is added
+                if index not in arranged and (item := _asked_like(self.items[index], old, is_shuffled)):
+                    arranged[index] = item
+                    break
+            else:
+                return None
+        indexes = {index: position for position, index in enumerate(arranged)}
+        slots = tuple(
+            replace(slot, pool=tuple(sorted(indexes.get(index, -1) for index in slot.pool)))
+            for slot in self.slots
+        )
+        if _without_points(slots) != _without_points(earlier.slots):
+            return None
+        sources = tuple(self.sources[index] for index in arranged)
+        return replace(self, slots=slots, items=tuple(arranged.values()), sources=sources)
+
+
+def _asked_like(item: QuizItem, old: QuizItem, is_shuffled: bool) -> QuizItem | None:
+    """Return `item` with its shuffled options in the order of `old`, or None if it is another question."""
+    if item.text != old.text:
+        return None
+    ordered = replace(item, body=item.body.ordered_like(old.body)) if is_shuffled else item
+    if _fixed_options(ordered) != _fixed_options(item):
+        return None  # The author chose another order.
+    prompt = replace(ordered, points=old.points).prompt()
+    return ordered if prompt.as_asked() == old.prompt().as_asked() else None
+
+
+def _fixed_options(item: QuizItem) -> set[tuple[str, ...]]:
+    return {field.options for field in item.body.fields() if not field.shuffle}
+
+
+def _without_points(slots: Iterable[QuizSlot]) -> list[QuizSlot]:
+    return [replace(slot, points=0) for slot in slots]
+
 
 def as_bank_item(published: QuizItem, source: QuizItem) -> QuizItem:
     """Return a published question with the name, category, points and option order of its `source`."""

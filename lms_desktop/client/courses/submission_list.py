@@ -38,12 +38,15 @@ class SubmissionState(StrEnum):
     NO_SCRIPT = "no_script"
     ABSENT = "absent"
     TO_GRADE = "to_grade"
+    SCRIPT_CHANGED = "script_changed"
     DRAFT_GRADE = "draft_grade"
     GRADED = "graded"
 
 
 def _paper_state(status: SubmissionStatusRow) -> SubmissionState:
     """Staff may grade work on paper without scanning it."""
+    if status.has_script_change:
+        return SubmissionState.SCRIPT_CHANGED
     if status.script_state is ScriptState.ABSENT:
         return SubmissionState.ABSENT
     if status.script_state is ScriptState.TO_GRADE:

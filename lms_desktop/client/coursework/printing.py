@@ -70,7 +70,7 @@ class PrintSource:
 
     @property
     def has_outdated_runs(self) -> bool:
-        """Whether the quiz has been published again since some copies were printed."""
+        """Whether the quiz has been published with other questions since some copies were printed."""
         return any(run.questions != self.fingerprint for run in self.runs)
 
 
@@ -169,11 +169,12 @@ async def store_run(session: Session, run: PreparedRun) -> WriteResult:
         students=run.students,
         options=msgspec.msgpack.encode(run.options),
         questions=run.source.fingerprint,
+        has_withdrawn=bool(run.source.withdrawn),
     )
 
 
 async def has_printed_questions(session: Session, *, course: int, assignment: int) -> bool:
-    """Return whether a quiz has been printed, so that unpublishing it makes copies unscorable."""
+    """Return whether a quiz has been printed, so that changing its questions makes copies unscorable."""
     runs = await load_print_runs(session, course=course, assignment=assignment)
     return any(run.content.questions for run in runs)
 

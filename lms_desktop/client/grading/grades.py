@@ -327,7 +327,7 @@ class ReleasePreview:
     """The grades that a release would publish or withhold.
 
     Attributes:
-        shows_answers_early: Results include a quiz's answer key, and some students still have attempts left.
+        shows_answers_early: Results include a quiz's answer key, and some students can still take it.
         unassigned_pages: How many scanned pages have no student yet.
     """
 
@@ -783,9 +783,12 @@ async def _keep_scores(session: Session, row: GradingRow, content: GradeContent)
     check_points(content.points, row.points)
     history = await session.query(list_grade_history, row.assignment, row.student)
     current = await decrypt_grades(session, [grade for grade in history if not grade.conflicting][:1])
-    return rescore_grade(
-        replace(content, rubric=assessment), row.points, scores=current[0].scores if current else ()
-    )
+    stored = current[0] if current else GradeContent()
+    merged = rescore_grade(replace(content, rubric=assessment), row.points, scores=stored.scores)
+    if merged.rubric and stored.rubric and merged.scores == stored.scores:
+        # A quiz may have been scored again since the form was filled in.
+        return replace(merged, rubric=replace(merged.rubric, attempts=stored.rubric.attempts))
+    return merged
 
 
 async def save_rescored_drafts(
@@ -907,13 +910,20 @@ async def preview_release(
 
 def _shows_answers_early(grading_list: GradingList, now: int) -> bool:
     quiz = grading_list.row.quiz
-    if quiz is None or not quiz.show_answers or grading_list.row.content.is_on_paper:
+    if quiz is None or not quiz.show_answers:
         return False
+    if grading_list.row.content.is_on_paper:
+        return any(map(_may_sit_later, grading_list.rows))
     return any(
         len({version.attempt for version in row.versions}) < quiz.attempts
         for row in grading_list.rows
         if not (row.exempt or row.availability.has_closed(now))
     )
+
+
+def _may_sit_later(row: GradingRow) -> bool:
+    has_points = row.saved_grade is not None and row.saved_grade.points is not None
+    return not (row.has_script or row.script.unconfirmed_pages or has_points or row.exempt or row.is_inactive)
 
 
 def _release_warning(row: GradingRow) -> str:

@@ -564,7 +564,8 @@ class QuizScorer:
         """Commit forked versions, and save the draft grades and reviews that are out of date.
 
         Returns:
-            False if it stopped for lack of a quorum. Call it again later.
+            False if it stopped for lack of a quorum. Call it again later. On paper, that matters only if
+            something is out of date, because no attempt can arrive.
         """
         async with self._score_lock:
             session = self._session
@@ -575,11 +576,11 @@ class QuizScorer:
             if quiz.settings.practice or is_archived or not rows:
                 return True
             if not (await session.status()).quorum:
-                return False
+                return quiz.is_on_paper and await self._is_up_to_date(results, rows)
             await self._commit_forks(
                 quiz, [history for row in rows for history in results.histories.get(row.student, ())]
             )
-            digests = {student: review.digest for student, review in (await self._load_reviews(quiz)).items()}
+            digests = await self._load_digests(quiz)
             # A colleague may just have returned an attempt. Its review must not get the key back.
             results = replace(results, quiz=await load_quiz(session, quiz.assignment))
             remaining = deque(rows)
@@ -588,6 +589,13 @@ class QuizScorer:
                 if not await self._store(results, changed, digests):
                     return False
             return True
+
+    async def _is_up_to_date(self, results: QuizResults, rows: Sequence[GradingRow]) -> bool:
+        digests = await self._load_digests(results.quiz)
+        return not await asyncio.to_thread(_next_batch, results, deque(rows), digests)
+
+    async def _load_digests(self, quiz: QuizRow) -> dict[int, bytes]:
+        return {student: review.digest for student, review in (await self._load_reviews(quiz)).items()}
 
     async def finish(self, on_progress: Callable[[int, int], None] = lambda done, total: None) -> None:
         """Bring every draft up to date before a release. Raises `NodeRequestError` without a quorum."""

@@ -13,7 +13,7 @@ from lms_desktop.wire import decode, encode
 _RUN_ID_BASE: Final = 36
 
 
-async def save_print_run(
+async def save_print_run(  # noqa: PLR0913
     session: Session,
     layout: PrintLayout,
     *,
@@ -22,12 +22,13 @@ async def save_print_run(
     students: Sequence[int],
     options: bytes = b"",
     questions: bytes = b"",
+    has_withdrawn: bool = False,
 ) -> WriteResult:
     """Save a print run. Do so before printing: pages of a run that was not saved cannot be sorted.
 
     Args:
         students: The student of each of the layout's copies, or `SPARE`.
-        options: See `PrintRun`, as for `questions`.
+        options: See `PrintRun`, as for `questions` and `has_withdrawn`.
 
     Raises:
         FeatureUnavailableError: The school's rules version has no tests on paper.
@@ -37,7 +38,7 @@ async def save_print_run(
     await session.require_supported(PrintRun)
     await session.require_supported(layout)
     blob = await upload_blob(session, encode(layout))
-    run = PrintRun(layout.run, tuple(students), blob, options, questions)
+    run = PrintRun(layout.run, tuple(students), blob, options, questions, has_withdrawn=has_withdrawn)
     return await save_record(session, run, course=course, assignment=assignment, slot=run_slot(layout.run))
 
 

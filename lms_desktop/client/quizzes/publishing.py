@@ -29,6 +29,7 @@ from lms_desktop.client.queued_edits import find_queued_edit, remember_edit
 from lms_desktop.client.records import (
     delete_records,
     load_record,
+    load_records,
     prepare_save,
     read_blob,
     save_record,
@@ -40,6 +41,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import Assignment, AssignmentPublish, AssignmentRow, GradingType
 from lms_desktop.school.courses.drafts import DraftContent, DraftSave, draft_reference
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
+from lms_desktop.school.paper.print_runs import PrintRun
 from lms_desktop.school.quizzes.quiz_records import ExamKey, PracticeKey, QuizAnswerKey
 from lms_desktop.school.quizzes.quizzes import QuizRow, QuizSettingsEdit, get_quiz
 from lms_desktop.school.records import RecordAddress, RecordBlob, RecordContent, RecordRow, list_records
@@ -71,7 +73,7 @@ class QuestionSet:
 
     @property
     def fingerprint(self) -> bytes:
-        """Identifies the questions without revealing them. Only republishing changes it."""
+        """Identifies the questions without revealing them. See `_keep_printed_questions`."""
         return keyed_hash(self.content_key, _FINGERPRINT_TAG)
 
     def with_every_question(self) -> "QuestionSet":
@@ -173,9 +175,11 @@ async def _encrypt_quiz(
     if content.is_on_paper and (key.settings.practice or key.settings.exam_mode):
         raise InvalidInputError(_("A quiz on paper cannot be a practice quiz or use exam mode."))
     await session.require_supported((content, key))
+    content_key = generate_item_key()
+    if content.is_on_paper and draft is not None:
+        key, content_key = await _keep_printed_questions(session, draft, key) or (key, content_key)
     prompts = at_version(key.content(), session.rules_version)  # loses only how input is read
     settings = key.settings
-    content_key = generate_item_key()
     questions = await asyncio.to_thread(
         lambda: encrypt(content_key, pad(encode(key if settings.practice else prompts)), _CONTENT_TAG)
     )
@@ -194,6 +198,35 @@ async def _encrypt_quiz(
     )
     blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
     return _EncryptedQuiz(content, definition, questions, QuizAnswerKey(blob, content_key))
+
+
+async def _keep_printed_questions(
+    session: Session, draft: Draft[Content], key: QuizKey
+) -> tuple[QuizKey, bytes] | None:
+    """Return the answer key and content key with which an unpublished quiz's copies can still be scored.
+
+    Returns:
+        None unless it was on paper, so that no student has its content key, and asked the same questions.
+        Copies that tell students to skip a question are out of date too, because unpublishing reinstates it.
+    """
+    old = draft.payload.quiz
+    if old is None or old.key is not None or old.settings.exam_mode:
+        return None
+    course = draft.row.course
+    stable_id = draft.row.stable_id
+    record = await load_record(session, QuizAnswerKey, course=course, assignment=stable_id, slot=old.key_slot)
+    if record is None:
+        return None
+    encoded = await read_blob(session, record.content.blob)
+    printed = await asyncio.to_thread(
+        _questions_with_answers, encoded, record.content.content_key, old.settings
+    )
+    assert printed.answer_key is not None
+    runs = await load_records(session, PrintRun, course=course, assignment=stable_id)
+    if any(run.content.has_withdrawn and run.content.questions == printed.fingerprint for run in runs):
+        return None
+    arranged = await asyncio.to_thread(key.arranged_like, printed.answer_key)
+    return None if arranged is None else (arranged, printed.content_key)
 
 
 async def _send_with_keys(

@@ -127,7 +127,14 @@ CREATE TABLE IF NOT EXISTS school_page_placements (
     PRIMARY KEY (assignment, page)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_page_placements_student ON school_page_placements (student);
+CREATE TABLE IF NOT EXISTS school_script_withdrawals (
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    PRIMARY KEY (assignment, student)
+) WITHOUT ROWID;
 """)
+"""A withdrawal's ``position`` is the log index at which a student last lost a version of their script."""
 
 SCANS_OF_PLACEMENT_SQL: Final = f"""
     d.course = p.course AND d.type = '{SCANNED_PAGE}' AND d.student = 0 AND d.slot = p.page
@@ -178,7 +185,7 @@ def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> Ru
         _place(db, assignment.number, edit)
         owner = owners.get(edit.page, UNASSIGNED)
         if edit.state is PageState.DISCARDED or edit.student not in (None, owner):
-            withdrawn += _withdraw_page(db, assignment, owner, edit.page)
+            withdrawn += _withdraw_page(db, assignment, owner, edit.page, ctx.index)
     return RuleResult(
         tuple(withdrawn),
         Changes.PAPER | Changes.GRADES if withdrawn else Changes.PAPER,
@@ -210,7 +217,7 @@ def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -
         WHERE p.assignment = ? AND p.page = ? ORDER BY d.position"""
     deleted: list[int] = []
     for page, owner in _find_owners(db, assignment.number, command.pages).items():
-        deleted += _withdraw_page(db, assignment, owner, page)
+        deleted += _withdraw_page(db, assignment, owner, page, ctx.index)
         for item, position in db.execute(sql, (assignment.number, page)).fetchall():
             delete_version(db, item)
             schedule_erasure(db, position)
@@ -241,11 +248,16 @@ def _find_owners(db: Database, assignment: int, pages: Sequence[int]) -> dict[in
     return dict(db.execute(sql, (assignment,)))
 
 
-def _withdraw_page(db: Database, assignment: AssignmentInfo, student: int, page: int) -> list[int]:
+def _withdraw_page(
+    db: Database, assignment: AssignmentInfo, student: int, page: int, index: int
+) -> list[int]:
     """Delete the versions of a student's script that have a page, and return their IDs."""
     script = RecordAddress(assignment.course, assignment.number, student, 0)
     visible = find_released_version(db, SCRIPT, script)
     deleted = delete_versions_with_part(db, SCRIPT, script, page)
+    if deleted:
+        sql = "REPLACE INTO school_script_withdrawals VALUES (?, ?, ?)"
+        db.execute(sql, (assignment.number, student, index))
     if visible in deleted:
         withdraw_released_with_grade(db, script, keep=SCRIPT)
     return deleted

@@ -24,6 +24,7 @@ class PrintRun(RecordContent):
         blob: The encoded `PrintLayout`.
         options: The encoded settings that it was printed with.
         questions: The `QuestionSet.fingerprint` of a quiz. Empty for the teacher's own PDF.
+        has_withdrawn: The copies say that a question was withdrawn.
     """
 
     TYPE = "print-run"
@@ -43,3 +44,4 @@ class PrintRun(RecordContent):
     blob: RecordBlob
     options: bytes = b""
     questions: bytes = b""
+    has_withdrawn: bool = False

@@ -11,6 +11,7 @@ from msgspec import Meta
 from lms_desktop.assessment.paper.layout import PrintedPage
 from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.assignments import is_on_paper
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.paper.placements import SCRIPT, PageState, QuarterTurns
 from lms_desktop.school.queries import id_list_sql
@@ -82,9 +83,11 @@ class Script(RecordContent):
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
         """Reject a version that a colleague's changes have overtaken.
 
-        One of its pages has been moved or set aside, or it records an absence over a confirmed script.
+        The work is no longer on paper, one of its pages has been moved or set aside, or it records an
+        absence over a confirmed script.
         """
         require(command.slot == 0, Outcome.INVALID)
+        require(is_on_paper(db, command.address.assignment), Outcome.NOT_ON_PAPER)
         sql = f"""
             SELECT 1 FROM school_page_placements WHERE assignment = ? AND page IN {id_list_sql(command.parts)}
                 AND (student <> ? OR state <> {PageState.IN_USE:d})"""

@@ -85,7 +85,6 @@ class ScriptState(IntEnum):
     NO_SCRIPT = 0
     ABSENT = 1
     TO_GRADE = 2
-    """There is no grade, or the script has changed since the latest one and has not been released."""
     GRADED = 3
 
 
@@ -115,6 +114,8 @@ class SubmissionStatusRow(Row):
         is_practice: It is a practice quiz, which nobody has to submit.
         submission_type: Always the default until the school has rules version 2.
         script_state: Only for staff, and only if it `is_on_paper`.
+        has_script_change: Likewise. The script was saved or withdrawn after the draft grade, or is not the
+            one that went with the released grade.
     """
 
     course: int
@@ -153,6 +154,7 @@ class SubmissionStatusRow(Row):
     is_held_rejected: Annotated[bool, Since(2)] = False
     submission_type: Annotated[SubmissionType, Since(2)] = SubmissionType.FILES
     script_state: Annotated[ScriptState | None, Since(2)] = None
+    has_script_change: Annotated[bool, Since(2)] = False
 
     @property
     def expects_work(self) -> bool:
@@ -243,7 +245,7 @@ class SubmissionStatusRow(Row):
     @property
     def needs_grading(self) -> bool:
         """Whether the current submission or script is ungraded and the student is not exempt."""
-        if self.script_state is ScriptState.TO_GRADE:
+        if self.script_state is ScriptState.TO_GRADE or self.has_script_change:
             return not self.exempt
         is_ungraded = self.submission is not None and self.graded_submission != self.submission
         return is_ungraded and not (self.exempt or self.is_ungraded_topic)
@@ -382,16 +384,25 @@ ORDER BY {{order}}, {NAME_ORDER_SQL} LIMIT {{limit}}
 """
 _DECLINED = "(SELECT d.submission FROM school_declined_submissions d WHERE d.grade = {grade})"
 _GRADED = f"coalesce({_DECLINED.format(grade='t.grade')}, g.submission)"
-_SCRIPT_STATE = f"""CASE WHEN r.submission_type = {SubmissionType.PAPER:d} THEN coalesce((
+_IS_ON_PAPER = f"r.submission_type = {SubmissionType.PAPER:d}"
+_NEWEST_SCRIPT = f"""school_records d WHERE d.course = a.course AND d.type = '{Script.TYPE}'
+    AND d.assignment = a.assignment AND d.student = e.student AND d.slot = 0
+    ORDER BY d.position DESC LIMIT 1"""
+_SCRIPT_STATE = f"""CASE WHEN {_IS_ON_PAPER} THEN coalesce((
     SELECT CASE WHEN NOT d.linked_bytes THEN {ScriptState.ABSENT:d}
-        WHEN g.grade IS NULL OR (d.position > g.position AND NOT d.is_released) THEN {ScriptState.TO_GRADE:d}
-        ELSE {ScriptState.GRADED:d} END
-    FROM school_records d WHERE d.course = a.course AND d.type = '{Script.TYPE}'
-        AND d.assignment = a.assignment AND d.student = e.student AND d.slot = 0
-    ORDER BY d.position DESC LIMIT 1), {ScriptState.NO_SCRIPT:d}) END"""
+        WHEN g.grade IS NULL THEN {ScriptState.TO_GRADE:d} ELSE {ScriptState.GRADED:d} END
+    FROM {_NEWEST_SCRIPT}), {ScriptState.NO_SCRIPT:d}) END"""
 """The `ScriptState`, given the latest grade ``g``. A script that links no pages records an absence."""
-_FOR_STAFF = f"{_SCRIPT_STATE} AS script_state, t.grade, {_GRADED}"
-_FOR_STUDENTS = f"""NULL AS script_state, t.released AS grade,
+_HAS_SCRIPT_CHANGE = f"""CASE WHEN {_IS_ON_PAPER} AND g.grade IS NOT NULL THEN coalesce((
+    SELECT CASE WHEN d.linked_bytes
+        THEN NOT d.is_released AND (t.released IS NOT NULL OR d.position > g.position) END
+    FROM {_NEWEST_SCRIPT}), EXISTS (
+    SELECT 1 FROM school_script_withdrawals w CROSS JOIN school_grades x
+    WHERE w.assignment = a.assignment AND w.student = e.student
+        AND x.grade = coalesce(t.released, t.grade) AND w.position > x.position)) ELSE 0 END"""
+_FOR_STAFF = f"""{_SCRIPT_STATE} AS script_state, {_HAS_SCRIPT_CHANGE} AS has_script_change,
+    t.grade, {_GRADED}"""
+_FOR_STUDENTS = f"""NULL AS script_state, 0 AS has_script_change, t.released AS grade,
     coalesce({_DECLINED.format(grade="t.released")}, h.submission)"""
 
 
@@ -663,10 +674,10 @@ def list_course_progress(
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
 SELECT {_COURSE}, k.title AS course_title, a.assignment, r.title, r.due, {_IS_PRACTICE},
-    {EXPECTS_WORK_SQL} AS expects_work, r.submission_type = {SubmissionType.PAPER:d} AS is_on_paper,
+    {EXPECTS_WORK_SQL} AS expects_work, {_IS_ON_PAPER} AS is_on_paper,
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     sum(t.submission IS NOT NULL OR coalesce({_SCRIPT_STATE}, 0) >= {ScriptState.TO_GRADE:d}) AS submitted,
-    sum(NOT {EXEMPT_SQL} AND ({_SCRIPT_STATE} IS {ScriptState.TO_GRADE:d}
+    sum(NOT {EXEMPT_SQL} AND ({_SCRIPT_STATE} IS {ScriptState.TO_GRADE:d} OR {_HAS_SCRIPT_CHANGE}
         OR t.submission IS NOT NULL AND {_GRADED} IS NOT t.submission AND {_AWAITS_GRADES})) AS to_grade,
     sum(t.grade IS NOT NULL AND t.grade IS NOT t.released) AS drafts, count(t.released) AS released
 FROM school_courses c

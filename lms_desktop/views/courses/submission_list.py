@@ -331,6 +331,7 @@ STATE_BADGES = {
     submission_list_api.SubmissionState.NO_SCRIPT: (N_("No script"), ""),
     submission_list_api.SubmissionState.ABSENT: (N_("Absent"), "warning"),
     submission_list_api.SubmissionState.TO_GRADE: (N_("To grade"), "accent"),
+    submission_list_api.SubmissionState.SCRIPT_CHANGED: (N_("Script changed"), "warning"),
     submission_list_api.SubmissionState.DRAFT_GRADE: (N_("Draft grade"), "warning"),
     submission_list_api.SubmissionState.GRADED: (N_("Graded"), "success"),
 }

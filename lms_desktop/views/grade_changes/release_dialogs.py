@@ -318,6 +318,11 @@ def script_update_banner(student: GradingRow) -> Banner:
 
 def _answer_key_banner(preview: api.ReleasePreview) -> Banner:
     text = _("Results include the correct answers, and some students still have attempts left.")
+    if any(line.row.is_on_paper for line in preview.lines):
+        text = _(
+            "Results include the correct answers, and some students have no script. "
+            "If they will sit this test later, release it afterwards."
+        )
     return Banner(text if preview.shows_answers_early else "", "warning")
 
 

@@ -59,16 +59,23 @@ def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | No
         return _("unreadable"), "danger"
     if cell.needs_grading or cell.is_held:
         tone = "accent"
-    if mark.points is not None:
-        return _points_text(
-            item, mark.points, mark.days_late
-        ), "danger" if mark.points > item.points else tone
-    return _appearance_without_points(cell, tone)
+    if mark.points is None:
+        return _appearance_without_points(cell, tone)
+    text = _points_text(item, mark.points, mark.days_late)
+    if _is_script_changed(cell):
+        text = _("{points} (changed)").format(points=text)
+    return text, "danger" if mark.points > item.points else tone
+
+
+def _is_script_changed(cell: GradebookCell) -> bool:
+    return cell.needs_grading and cell.script_state not in (None, ScriptState.TO_GRADE)
 
 
 def _appearance_without_points(cell: GradebookCell, tone: str | None) -> tuple[str, str | None]:
     if cell.is_held:
         return _("rejected") if cell.is_held_rejected else _("after closing"), tone
+    if _is_script_changed(cell):
+        return _("changed"), tone
     if cell.script_state is not None:
         return format_script_state(cell.script_state), tone
     if cell.submitted:
@@ -103,12 +110,11 @@ def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
 
 
 def _script_note(cell: GradebookCell) -> str:
-    has_points = cell.latest.points is not None
-    if cell.needs_grading and has_points:
-        return _("Pages were scanned after this grade. Press Enter to check them.")
+    if _is_script_changed(cell):
+        return _("The script has changed since it was graded. Press Enter to check it.")
     if cell.script_state is not ScriptState.ABSENT:
         return ""
-    if has_points or cell.latest.exempt:
+    if cell.latest.points is not None or cell.latest.exempt:
         return _("Absent.")
     return _(
         "Absent. It does not count until you enter a grade, such as 0, or {exempt} to exempt them."

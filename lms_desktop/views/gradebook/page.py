@@ -453,10 +453,10 @@ class GradebookPage(Page, ViewStateMixin):
         await dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
 
     async def _release_column(self) -> None:
-        from lms_desktop.client.grading.quiz_scoring import QuizScorer
         from lms_desktop.views.grade_changes.release_dialogs import (
             ReleaseDialog,  # not needed for the first screen
         )
+        from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 
         item = self._require_item()
         self.table.commit_editor()  # Alt+R leaves the focus in the cell
@@ -468,15 +468,20 @@ class GradebookPage(Page, ViewStateMixin):
             await dialogs.confirm_release_column(self, self.context, self._course, item)
             return
         former = [line.student for line in self.table.rows.rows if line.former]
+        scoring = None
         if item.assignment.quiz is not None and item.assignment.content.is_on_paper:
-            await QuizScorer(self.session, item.assignment.assignment, tuple(former)).finish()
+            scoring = BackgroundScoring(self, item.assignment.assignment, tuple(former))
+            await scoring.finish()
         preview = await preview_release(self.session, assignment=item.assignment.assignment, former=former)
         released = {
             line.row.student
             for line in preview.lines
             if line.row.released and not line.row.has_unreleased_changes
         }
-        ReleaseDialog(self, self.context, preview, released, self.context.refresh_status).open()
+        dialog = ReleaseDialog(self, self.context, preview, released, self.context.refresh_status)
+        if scoring is not None:
+            await scoring.add_warnings(dialog)
+        dialog.open()
 
     async def _remind(self) -> None:
         from lms_desktop.views.messages.new_message import NewMessageDialog  # not needed for the first screen

@@ -6,7 +6,7 @@ nothing until grades are released, which is a separate step with a preview.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import PurePosixPath
@@ -256,7 +256,8 @@ class GradingPage(Page):
         self.form.next_requested.connect(self.save_and_next)
         self.form.escape_pressed.connect(self.list.setFocus)
         self.form.undo_requested.connect(self.undo)
-        self.form.regrade_requested.connect(self._regrade)
+        self.form.regrade_requested.connect(lambda: self._after_scoring(self._regrade))
+        self.form.reply_button.clicked.connect(lambda: self._after_scoring(self._rubric_actions.reply))
         self.form.history_requested.connect(self._show_history)
         self.form.versions.opened.connect(self._show_version)
         self.form.versions.chosen.connect(self._choose_version)
@@ -265,10 +266,11 @@ class GradingPage(Page):
 
     async def load(self) -> None:
         """Reload the list without overwriting edits in progress."""
-        await self._show_loaded(
-            api.load_grading_list(
-                self.session, assignment=self._assignment, previous=self._grading_list, former=self._former
-            )
+        await self._show_loaded(self._load_grading_list())
+
+    async def _load_grading_list(self) -> api.GradingList:
+        return await api.load_grading_list(
+            self.session, assignment=self._assignment, previous=self._grading_list, former=self._former
         )
 
     async def apply_changes(self, changes: ChangeSet) -> None:
@@ -756,9 +758,28 @@ class GradingPage(Page):
             await self.quiz.scoring.add_warnings(dialog)
         dialog.open()
 
+    def _after_scoring(self, open_dialog: Callable[[], None]) -> None:
+        """Open a dialog that releases the form's grade. A quiz on paper is first scored as it is now."""
+        if isinstance(self.quiz, ScriptAnswersPane) and self._row is not None:
+            self.tasks.start(self._score_and_open(self.quiz, self._row.student, open_dialog), key="regrade")
+        else:
+            open_dialog()
+
+    async def _score_and_open(
+        self, quiz: ScriptAnswersPane, student: int, open_dialog: Callable[[], None]
+    ) -> None:
+        await quiz.finish()
+        grading_list = await self._load_grading_list()
+        self.show_grading_list(await self._rubric_actions.prepare(grading_list))
+        if self._row is not None and self._row.student == student:
+            open_dialog()
+
     def _regrade(self) -> None:
         student = self._row
         content = self.form.value()
+        if content.is_blank and student and api.awaits_marks(student.saved_grade or content):
+            self.messages.info(_("Some answers are not graded yet."))  # An error in the form would stay.
+            return
         if student is None or content.is_blank:
             self.form.error_banner.set_message(_("Enter a grade first."), "danger")
             return

@@ -38,7 +38,6 @@ class RubricActions:
         }.items():
             action.setObjectName(f"grading.more.{name}")
         form.rubric_button.clicked.connect(self._edit_rubric)
-        form.reply_button.clicked.connect(self._reply)
         for number in range(MAX_KEY + 1):
             shortcut(page, str(number), partial(form.rubric.press, number))
         shortcut(page, "[", partial(form.rubric.step, -1))
@@ -70,7 +69,8 @@ class RubricActions:
         if self._grading_list is not None:
             RegradeSettingsDialog(self._page, self._page.context, self._grading_list).open()
 
-    def _reply(self) -> None:
+    def reply(self) -> None:
+        """Open the dialog that answers the selected student's regrade request."""
         form = self._form
         if form.row is not None and form.open_request is not None and not form.error_banner.text():
             dialog = RegradeReplyDialog(

@@ -365,6 +365,4 @@ def _list_documents(run: PreparedRun) -> list[_PrintDocument]:
 def _find_warning(source: PrintSource) -> str:
     if not source.has_outdated_runs:
         return ""
-    return _(
-        "Do not hand out copies that were printed before this quiz was unpublished. They cannot be scored."
-    )
+    return _("Do not hand out copies that were printed before the questions changed. They cannot be scored.")

@@ -273,9 +273,8 @@ class PlanActions:
         note = _("They become unscheduled drafts. Items that students have already used stay published.")
         if printed:
             warning = _(
-                "Printed copies of {titles} will never be scored automatically, even if you publish the same "
-                "questions again. If students have written on them, correct the key or withdraw a question "
-                "instead."
+                "Printed copies of {titles} are scored automatically only if you publish the same questions "
+                "again. If students have written on them, correct the key or withdraw a question instead."
             )
             note += "\n\n" + warning.format(titles=summarize_names(printed))
         self._confirm(

@@ -1,11 +1,15 @@
 """Quizzes on paper: who can read them, moving them to paper, and their copies."""
 
+from pathlib import Path
+from unittest.mock import patch
+
 import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework.corrections.comparison import Correction, Difference, list_copies
 from lms_desktop.client.coursework.corrections.parts import ItemPart, load_copy_state
 from lms_desktop.client.coursework.corrections.saving import CopyEdit, save_edit
@@ -13,12 +17,15 @@ from lms_desktop.client.coursework.on_paper import move_to_paper
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.proctoring import start_sitting, withdraw_question
 from lms_desktop.client.quizzes.publishing import load_quiz, load_staff_questions, load_student_questions
 from lms_desktop.school.courses.courses import Course
+from tests.e2e.courses.test_import_export import import_new, read
 from tests.e2e.lab import Classroom
 from tests.support.async_tests import async_test
 from tests.support.paper_quizzes import PLAN_ID, find_test, publish_test
@@ -116,3 +123,19 @@ async def test_copies_are_on_paper_and_a_correction_moves_only_unpublished_ones(
     next_year, _skipped = await copy_course(teacher, plan=plan, content=Course("Next", "N", ""))
     for course in (drafted, await post("8C"), next_year):
         assert (await find_test(teacher, course)).content.is_on_paper
+
+
+@async_test
+async def test_an_exported_quiz_is_on_paper_when_it_is_imported(classroom: Classroom, tmp_path: Path) -> None:
+    teacher = classroom.instructor
+    path = tmp_path / "course.imscc"
+    await move_to_paper(teacher, await publish_test(teacher, classroom.course, is_on_paper=False))
+    await export_course(teacher, course=classroom.course, path=path)
+    plan = await load_plan(teacher, await import_new(teacher, path))
+    (item,) = [item for item in plan.items if item.title == "Planets test"]
+    assert item.summary.is_on_paper
+
+    with patch.object(teacher, "rules_version", 1):
+        course = (await create_course(teacher, Course("Old", "O", ""))).record_id
+        report = await CourseImport(teacher, course, await read(path)).run(ImportOptions())
+    assert any("It is taken on computers" in note for row in report.rows for note in row.notes)

@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 import pypdfium2
+import pytest
 from msgspec.structs import replace
 
 from lms_desktop.assessment.paper.layout import BubbleGroup, PageCode
@@ -20,25 +21,30 @@ from lms_desktop.client.coursework.printing import (
     store_run,
 )
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
+from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.paper.arranging import confirm_scripts
 from lms_desktop.client.paper.importing import import_scans
+from lms_desktop.client.paper.own_scripts import load_own_script
 from lms_desktop.client.paper.pile import load_pile
 from lms_desktop.client.paper.print_runs import load_layout
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
+from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.quizzes.proctoring import withdraw_question
-from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz
+from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz, load_staff_questions
 from lms_desktop.client.session import Session
 from lms_desktop.documents.paper.printing import PrintOptions
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.paper.print_runs import SPARE
 from tests.e2e.courses.test_groups import add_assistant, save_group
-from tests.e2e.lab import Classroom
+from tests.e2e.lab import Classroom, sign_in
+from tests.e2e.laptop import Laptop, add_laptop
 from tests.support.async_tests import async_test
 from tests.support.paper import Mark, scanner_pdf, write_copies
 from tests.support.paper_quizzes import KINDS, PLAN_ID, find_test, publish_test
+from tests.support.polling import eventually
+from tests.support.script_grading import grade, grading_row, release_all
 
 CORRECT = ("Mercury", "bat", "whale")
 
@@ -58,7 +64,7 @@ def version_of(pdf: bytes) -> str:
 
 
 @async_test
-async def test_a_run_has_each_students_own_draw_and_never_fits_republished_questions(
+async def test_a_run_has_each_students_own_draw_and_never_fits_a_reinstated_question(
     classroom: Classroom,
 ) -> None:
     teacher = classroom.instructor
@@ -140,7 +146,10 @@ async def test_only_copies_of_the_current_questions_are_scored(classroom: Classr
     old = await prepare_run(source, PrintChoices([yusuf.person.number], 0, PrintOptions()))
     await store_run(teacher, old)
     draft = await unpublish_quiz(teacher, work)
-    quiz = await publish_quiz_draft(ItemBank(teacher, work.course), PLAN_ID, draft)
+    bank = ItemBank(teacher, work.course)
+    await bank.load()
+    await bank.change({number: replace(item, text="Edited") for number, item in bank.items.items()})
+    quiz = await publish_quiz_draft(bank, PLAN_ID, draft)
 
     assistant = await add_assistant(classroom)
     await save_group(classroom, teacher, [mia], [assistant])
@@ -151,3 +160,61 @@ async def test_only_copies_of_the_current_questions_are_scored(classroom: Classr
 
     assert await sit_and_scan(teacher, new, quiz, tmp_path / "new.pdf") == [400]
     assert await sit_and_scan(teacher, old, quiz, tmp_path / "old.pdf") == [None]
+
+    await grade(teacher, quiz, yusuf.person.number, 300)
+    await QuizScorer(teacher, quiz).finish()
+    await release_all(teacher, quiz)
+    assert (await grading_row(teacher, quiz, yusuf.person.number)).released_grade == GradeContent(300)
+    assert await eventually(lambda: load_own_script(yusuf, course=work.course, assignment=quiz))
+
+
+@async_test
+async def test_copies_are_still_scored_if_the_same_questions_are_published_again(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    teacher = classroom.instructor
+    work = await publish_test(teacher, classroom.course, kinds=KINDS[:2])
+    source = await load_print_source(teacher, work.record)
+    run = await prepare_run(source, PrintChoices(source.expected[:1], 0, PrintOptions()))
+    await store_run(teacher, run)
+    draft = replace(await unpublish_quiz(teacher, work), title="Renamed")
+    bank = ItemBank(teacher, work.course)
+    await save_quiz_draft(bank, PLAN_ID, draft)
+    quiz = await publish_quiz_draft(bank, PLAN_ID, draft)
+    assert not (await load_print_source(teacher, quiz)).has_outdated_runs
+    assert await sit_and_scan(teacher, run, quiz, tmp_path / "scan.pdf") == [400]
+
+
+@async_test
+async def test_a_key_that_students_had_or_will_get_is_never_kept(classroom: Classroom) -> None:
+    teacher = classroom.instructor
+    work = await publish_test(teacher, classroom.course, is_on_paper=False)
+    keys = [(await load_staff_questions(teacher, await load_quiz(teacher, work.record))).content_key]
+    for is_on_paper in (True, False):
+        draft = await unpublish_quiz(teacher, await find_test(teacher, work.course))
+        draft = replace(draft, is_on_paper=is_on_paper)
+        quiz = await load_quiz(
+            teacher, await publish_quiz_draft(ItemBank(teacher, work.course), PLAN_ID, draft)
+        )
+        keys.append((await load_staff_questions(teacher, quiz)).content_key)
+    assert len(set(keys)) == 3
+
+
+@pytest.mark.slow
+def test_copies_printed_offline_are_scored_after_syncing(classroom: Classroom, tmp_path: Path) -> None:
+    async def run(laptop: Laptop) -> None:
+        school = classroom.school
+        quiz = (await publish_test(classroom.instructor, classroom.course, kinds=KINDS[:2])).record
+        await laptop.catch_up()
+        await load_print_source(await sign_in(school, "omar", laptop.node), quiz)
+        offline = await laptop.restart_offline()
+        source = await load_print_source(offline, quiz)
+        printed = await prepare_run(source, PrintChoices(source.expected[:1], 0, PrintOptions()))
+        assert (await store_run(offline, printed)).is_pending
+        await laptop.sync()
+        assert await sit_and_scan(await sign_in(school, "omar"), printed, quiz, tmp_path / "scan.pdf") == [
+            400
+        ]
+
+    with add_laptop(classroom) as laptop:
+        asyncio.run(run(laptop))

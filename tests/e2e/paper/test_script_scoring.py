@@ -177,6 +177,19 @@ def test_a_script_with_other_questions_is_reported(classroom: Classroom) -> None
     asyncio.run(run())
 
 
+def test_a_release_warns_of_the_answers_until_everyone_has_sat_the_test(classroom: Classroom) -> None:
+    async def run() -> None:
+        test = await set_quiz(classroom)
+        assignment = test.quiz.assignment
+        await test.grade_mia()
+        await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
+        assert (await grades.preview_release(test.staff, assignment=assignment)).shows_answers_early
+        await scan_script(test.staff, test.quiz, test.yusuf, RIGHT)
+        assert not (await grades.preview_release(test.staff, assignment=assignment)).shows_answers_early
+
+    asyncio.run(run())
+
+
 def test_an_update_keeps_the_saved_score_of_a_script(classroom: Classroom) -> None:
     async def run() -> None:
         test = await set_quiz(classroom)
@@ -295,6 +308,10 @@ def test_marks_are_decided_offline_and_scored_after_syncing(classroom: Classroom
         test.staff = await sign_in(classroom.school, "omar")
         test.restart()
         assert await test.draft(test.mia) == 350
+
+        await laptop.catch_up()
+        await QuizScorer(await sign_in(classroom.school, "omar", laptop.node), test.quiz.assignment).load()
+        assert await QuizScorer(await laptop.restart_offline(), test.quiz.assignment).score()
 
     with add_laptop(classroom) as laptop:
         asyncio.run(run(laptop))

@@ -44,6 +44,7 @@ def create_class(teacher: Actor, *students: int) -> int:
 def assert_only_on_paper(teacher: Actor, student: Actor, row: AssignmentRow) -> None:
     """Check the student's screens before the due date, and after it."""
     assert "on paper" in shown(student, Route("student"))
+    assert "on paper" in shown(student, Route("calendar"))
     past = replace(row.content, due=now_ms() - 2 * MINUTE)
     teacher.run(
         course.edit_assignment(
@@ -126,7 +127,7 @@ def test_staff_lists_follow_scripts_and_absence_makes_no_grade(open_app, tmp_pat
     wait_for_states("draft_grade", "absent", "no_script")
 
     omar.run(give_script(session, course=home, assignment=test, student=absent))  # They sat it later.
-    wait_for_states("draft_grade", "to_grade", "no_script")
+    wait_for_states("draft_grade", "script_changed", "no_script")
     assert "2 of 3 scanned" in shown(omar, Route("instructor"))
 
 

@@ -79,7 +79,7 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
     omar.press("print_test.cancel")
 
     manage(omar, "unpublish")
-    assert "never be scored automatically" in omar.visible_text(omar.dialog("bulk_dialog"))
+    assert "only if you publish the same questions" in omar.visible_text(omar.dialog("bulk_dialog"))
     assert omar.page.work.row is not None
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from unittest.mock import patch
 
 import pytest
 from msgspec.structs import replace
@@ -16,17 +17,21 @@ from lms_desktop.client.grading.rubrics import set_names_hidden
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.coursework.tabs import Tab
+from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.screen.page import Route
 from tests.support.answer_pages import HEIGHT, ROW_HEIGHT
 from tests.support.quiz_items import sample_quiz
 from tests.support.quiz_scripts import (
     UNITS_PER_PIXEL,
+    decide,
     find_answer,
     publish_on_paper,
     scan_script,
     store_script,
 )
+from tests.support.script_grading import release_all
 from tests.views.actor import Actor
+from tests.views.gradebook.test_gradebook import select
 
 CHOICE = "single_choice"
 SEVERAL = "multiple_choice"
@@ -157,6 +162,48 @@ def test_a_misread_is_corrected_from_the_students_answers(set_quiz: Callable[...
     omar.press("reading.ok")
     omar.wait_for_text(f"Checked by staff: {right}")
     assert teacher.drafts == [200, None, None]
+
+
+def test_updating_a_grade_waits_for_a_corrected_reading(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE)
+    omar = teacher.actor
+    staff = omar.window.session
+    student = teacher.rows[0].student
+    scorer = QuizScorer(staff, teacher.quiz.assignment)
+    teacher.scan(0, {CHOICE: "Venus"})
+    omar.run(scorer.finish())
+    omar.run(release_all(staff, teacher.quiz.assignment))
+    with patch.object(BackgroundScoring, "request"):  # as on a slow link
+        teacher.open("grading", student)
+        omar.type("grading.feedback", "It was misread.")
+        omar.run(decide(scorer, student, CHOICE, "Mercury"))
+        omar.press("grading.correct")
+        omar.press("correction.ok")
+        omar.wait_until_closed("correction")
+    omar.run(scorer.finish())
+    row = teacher.rows[0]
+    assert row.released_grade is not None
+    assert (row.released_grade.points, row.released_grade.feedback) == (200, "It was misread.")
+    assert not row.has_unreleased_changes
+
+
+def test_the_gradebook_scores_scripts_before_it_releases_them(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz(CHOICE)
+    omar = teacher.actor
+    teacher.scan(0, {CHOICE: "Mercury"})
+    teacher.scan(1, {CHOICE: "Mercury"}, [CHOICE])
+    omar.window.shell.navigate(Route("gradebook", teacher.quiz.course))
+    omar.settle()
+    select(omar, teacher.quiz.title)
+    omar.press("gradebook.release")
+    text = omar.visible_text(omar.dialog("release"))
+    assert "have no total yet" in text
+    assert "some students have no script" in text
+    omar.press("release.ok")
+    omar.wait_until_closed("release")
+    rows = teacher.rows
+    assert [row.released_grade and row.released_grade.points for row in rows] == [200, None, None]
+    assert [bool(row.script.row and row.script.row.is_released) for row in rows] == [True, False, False]
 
 
 def test_the_queue_hides_names_like_the_grading_page(set_quiz: Callable[..., Teacher]) -> None:

@@ -643,7 +643,8 @@ class SchoolYear(RuleBasedStateMachine):
     async def edit_points(self, student: str, title: str, percent: int, rescale: bool) -> None:
         """Set the maximum to a percentage of the original one."""
         course, item = self._find(student, title)
-        number, points = course.items[title], ITEMS[title].points * percent // 100
+        number = course.items[title]
+        points = (ITEMS | PAPER_ITEMS)[title].points * percent // 100
         if rescale and item.is_rounding_ambiguous(points):
             return
         if title == "oral":
@@ -662,8 +663,8 @@ class SchoolYear(RuleBasedStateMachine):
         else:
             async with self._edit_assignment(course, title, rescale=rescale, points=points):
                 item.set_points(points, rescale=rescale)
-        if title == "quiz":
-            await self._score_quiz(course)
+        if item.key:
+            await self._score_quiz(course, title)
 
     @rule(student=STUDENTS, title=ASSIGNMENTS, days=st.integers(-2, 2))
     @blocking

@@ -85,6 +85,8 @@ def test_scripts_count_once_they_are_decided_and_are_never_late_or_missing(state
     state.grade_exam("mia", release=True)
     state.check()
     state.decide_mark("mia", "a", release=True)
+    for title in ("test", "exam"):
+        state.edit_points("mia", title, 50, rescale=True)
     state.correct_test("mia", "ab")
     state.scan_test("mia", "ba", release=True)
     state.check()
