@@ -14,6 +14,7 @@ from tests.support.polling import eventually
 from tests.support.scripts import give_script, page_jpeg
 
 
+@pytest.mark.usefixtures("room")
 @async_test
 async def test_a_student_reads_only_their_own_script_and_only_after_release(classroom: Classroom) -> None:
     teacher = classroom.instructor
@@ -35,6 +36,7 @@ async def test_a_student_reads_only_their_own_script_and_only_after_release(clas
     assert await load_script(other, **scope, student=number) is None
 
 
+@pytest.mark.usefixtures("room")
 @async_test
 async def test_absence_can_be_undone_and_never_replaces_pages(classroom: Classroom) -> None:
     teacher = classroom.instructor

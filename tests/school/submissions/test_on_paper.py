@@ -95,6 +95,13 @@ def test_an_assignment_with_scripts_stays_on_paper(classroom: Classroom) -> None
     item.world.accept(item.instructor, AssignmentEdit(item.id, item.id, replace(PAPER, title="Test 1")))
 
 
+def test_a_script_that_waited_offline_is_rejected_once_the_type_has_changed(classroom: Classroom) -> None:
+    item = Dated(classroom, PAPER)
+    waiting = RecordSave(Script.TYPE, classroom.course, item.id, item.ann, 0, None, fake_encrypted_item())
+    item.world.accept(item.instructor, AssignmentEdit(item.id, item.id, ESSAY))
+    assert item.world.reject(item.instructor, waiting) is Outcome.NOT_ON_PAPER
+
+
 def test_only_staff_learn_that_a_script_exists(classroom: Classroom) -> None:
     item = Dated(classroom, PAPER)
     db = item.world.db

@@ -186,6 +186,12 @@ def test_updating_a_grade_waits_for_a_corrected_reading(set_quiz: Callable[..., 
     assert (row.released_grade.points, row.released_grade.feedback) == (200, "It was misread.")
     assert not row.has_unreleased_changes
 
+    teacher.scan(0, {CHOICE: "Venus"}, [CHOICE])
+    omar.type("grading.feedback", "")
+    omar.press("grading.correct")
+    assert not omar.page.form.error_banner.text()  # It would block replies even after the mark is decided.
+    assert omar.window.messages.history[-1].text == "Some answers are not graded yet."
+
 
 def test_the_gradebook_scores_scripts_before_it_releases_them(set_quiz: Callable[..., Teacher]) -> None:
     teacher = set_quiz(CHOICE)
