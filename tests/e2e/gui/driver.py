@@ -50,10 +50,10 @@ def missing_tools() -> str:
 
 
 @contextmanager
-def x_server() -> Iterator[str]:
+def x_server(size: tuple[int, int] = WINDOW_SIZE) -> Iterator[str]:
     """Start a virtual X server and yield its display name."""
     reader, writer = os.pipe()
-    screen = f"{WINDOW_SIZE[0]}x{WINDOW_SIZE[1]}x24"
+    screen = f"{size[0]}x{size[1]}x24"
     command = ["Xvfb", "-displayfd", str(writer), "-screen", "0", screen, "-nolisten", "tcp"]
     server = subprocess.Popen(command, pass_fds=(writer,), stderr=subprocess.DEVNULL)
     os.close(writer)
@@ -65,9 +65,16 @@ def x_server() -> Iterator[str]:
         server.wait()
 
 
-def run_gui_scenario(module: str, folder: Path, *, timeout_s: float, wrapper: tuple[str, ...] = ()) -> str:
+def run_gui_scenario(
+    module: str,
+    folder: Path,
+    *,
+    timeout_s: float,
+    wrapper: tuple[str, ...] = (),
+    size: tuple[int, int] = WINDOW_SIZE,
+) -> str:
     """Run a scenario module on a private X server, assert that it succeeds, and return its output."""
-    with x_server() as display:
+    with x_server(size) as display:
         environment = {**os.environ, "DISPLAY": display, "QT_QPA_PLATFORM": "xcb", "LC_ALL": "C.UTF-8"}
         result = subprocess.run(
             [*wrapper, sys.executable, "-m", module, str(folder)],

@@ -17,7 +17,7 @@ from tests.e2e.gui.term.desk import Desk
 from tests.gateway.support import GatewayProcess
 from tests.node.launcher import node_command
 from tests.support.polling import eventually
-from tests.views.school import open_window
+from tests.views.school import WINDOW_SIZE, open_window
 from tests.web.chromium import open_phone, wait_for_status
 
 START = datetime(2027, 12, 3, 14)
@@ -38,6 +38,7 @@ class _Gateway(GatewayProcess):
 class Story:
     """What the steps share. The phone's own clock is the real one, so it is wrong by any amount."""
 
+    window_size = WINDOW_SIZE
     phone: BrowserContext
 
     def __init__(self, folder: Path, *, saves_screenshots: bool) -> None:
@@ -92,7 +93,7 @@ class Story:
     async def sit_down(self, username: str) -> Desk:
         """Return a person's window, after signing in if they have not yet done so today."""
         if username not in self.desks:
-            window = open_window(self.school, COMPUTERS[username])
+            window = open_window(self.school, COMPUTERS[username], self.window_size)
             window.move(0, 0)
             self.desks[username] = Desk(self.school, window)
             await self.desks[username].sign_in(username)

@@ -1,0 +1,146 @@
+"""From confirmed scripts to released grades."""
+
+from PySide6.QtCore import QPointF
+
+from lms_desktop.client.grading.grades import load_grading_list
+from tests.e2e.gui.paper import scanning
+from tests.e2e.gui.paper.questions import ESSAY_POINTS
+from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory
+from tests.e2e.gui.paper.students import (
+    ABSENT,
+    CLASS,
+    NEVER_SIGNED_IN,
+    UNCLEAR_MARKS,
+    UNCLEAR_QUESTION,
+    answers_of,
+    essay_of,
+    find_sheet,
+    total_of,
+)
+from tests.e2e.gui.term.desk import Desk, read_table
+from tests.e2e.gui.term.tasks import MIA, YUSUF
+from tests.support.polling import eventually
+
+ANNOTATIONS = {MIA: "Cross out more clearly, Mia.", YUSUF: "Fill the bubbles in, Yusuf."}
+MAX_UNCLEAR_SHARE = 0.12
+
+
+def _read_heading(teacher: Desk) -> tuple[str, int]:
+    """Return the student's name and the question's number above a crop."""
+    name, question = teacher.page.student.full_text.split("  ·  ")
+    return name, int(question.removeprefix("Question "))
+
+
+async def _enter(teacher: Desk, text: str) -> None:
+    """Type the answer for a crop, press Enter, and wait for the next one."""
+    shown = teacher.page.current.key
+    await teacher.type(f"{text}\n")
+    page = teacher.page
+    await eventually(lambda: page.current is None or page.current.key != shown, "the next crop")
+
+
+async def check_unclear_marks(story: PaperStory) -> None:
+    """The teacher types what was meant by each unclear mark, and by those on the page without codes."""
+    omar = await story.sit_down("omar")
+    await omar.click("scripts.next")
+    asked = []
+    while omar.page.current is not None:
+        name, number = _read_heading(omar)
+        answer = answers_of(story.sheets, name)[number]
+        if name in (*UNCLEAR_MARKS, scanning.WITHOUT_CODES[0]):
+            await story.photograph("unclear-mark", omar)
+        asked.append((name, answer.question))
+        await _enter(omar, "".join(answer.letters).lower() or "0")
+    await omar.wait_for_text("No unclear marks are left")
+    await story.photograph("no-unclear-marks", omar)
+
+    by_hand = find_sheet(story.sheets, *scanning.WITHOUT_CODES)
+    expected = [(name, UNCLEAR_QUESTION) for name in UNCLEAR_MARKS]
+    expected += [(by_hand.name, answer.question) for answer in by_hand.answers.values()]
+    assert [each for each in expected if each not in asked] == []
+    assert len(asked) <= MAX_UNCLEAR_SHARE * sum(len(sheet.answers) for sheet in story.sheets)
+
+
+async def grade_written_answers(story: PaperStory) -> None:
+    """The teacher grades the written question from its crops."""
+    omar = await story.sit_down("omar")
+    await omar.click("unclear.written_answers")
+    await omar.wait_for_text("29 written answers to grade")
+    await story.photograph("written-answer", omar)
+    while omar.page.current is not None:
+        name, number = _read_heading(omar)
+        printed_number, essay = essay_of(story.sheets, name)
+        assert number == printed_number
+        await _enter(omar, f"{ESSAY_POINTS[essay] / 100:g}")
+    await omar.wait_for_text("No written answers are left to grade")
+    await story.photograph("no-written-answers", omar)
+
+
+async def annotate_scripts(story: PaperStory) -> None:
+    """The teacher pins a comment on two scripts."""
+    omar = await story.sit_down("omar")
+    await omar.click("written.back")
+    await story.photograph("progress", omar)
+    await omar.click("coursework.grade")
+    await omar.select_row(omar.page.list, MIA)
+    await story.photograph("grading-answers", omar)
+    for name, comment in ANNOTATIONS.items():
+        await omar.select_row(omar.page.list, name)
+        tabs = (await omar.find("grading.paper_tabs")).tabBar()
+        await omar.click_at(tabs, tabs.tabRect(1).center())
+        await omar.click("annotations.pin")
+        canvas = omar.page.reader.view
+        await omar.click_at(canvas.viewport(), canvas.page_transform(0).map(QPointF(400, 110)).toPoint())
+        await omar.fill("annotation.text", comment)
+        await story.photograph("annotation", omar)
+        await omar.click("annotation.done")
+
+
+async def release_grades(story: PaperStory) -> None:
+    """The teacher releases. Each grade is the score of what its student meant."""
+    mia = await story.sit_down("mia")
+    await mia.open_item(COURSE, TITLE)
+    assert not mia.visible_widgets("script.view")
+    await story.photograph("before-release", mia)
+    omar = await story.sit_down("omar")
+    await omar.click("grading.release")
+    await omar.wait_for_text("28 will be released now, 2 skipped.")
+    lines = read_table(await omar.find("release.lines"))
+    skipped = {name: reason for name, _grade, state, reason, _feedback in lines if state == "Skipped"}
+    assert skipped == {ABSENT: "absent", NEVER_SIGNED_IN: "has not signed in yet"}
+    await story.photograph("release", omar)
+    await omar.confirm("release")
+    await _check_grades(story, without=(ABSENT, NEVER_SIGNED_IN))
+
+
+async def release_to_the_newcomer(story: PaperStory) -> None:
+    """The student who had never signed in does so, and gets his grade too."""
+    noah = await story.school.first_sign_in(story.school.node("A"), story.unused_invitation)
+    noah.sign_out()
+    omar = await story.sit_down("omar")
+    await omar.click("grading.release")
+    await omar.wait_for_text("1 will be released now")
+    await omar.confirm("release")
+    await _check_grades(story, without=(ABSENT,))
+    await omar.open_item(COURSE, TITLE)
+    for tab in ("Students", "Results"):
+        await omar.open_tab("coursework.tab_bar", tab)
+        await story.photograph(tab.lower(), omar)
+
+
+async def _check_grades(story: PaperStory, *, without: tuple[str, ...]) -> None:
+    omar = await story.sit_down("omar")
+    rows = (await load_grading_list(omar.session, assignment=story.assignment)).rows
+    released = {row.name: row.released_grade.points for row in rows if row.released_grade}
+    names = [person.name for person in CLASS if person.name not in without]
+    expected = {name: total_of(story.sheets, name) for name in names}
+    assert released == expected, released.items() ^ expected.items()
+
+
+STEPS = (
+    check_unclear_marks,
+    grade_written_answers,
+    annotate_scripts,
+    release_grades,
+    release_to_the_newcomer,
+)
