@@ -22,6 +22,8 @@ from lms_desktop.client.coursework.links import find_linked_courses
 from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.script_questions import count_progress
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.messages.threads import list_course_threads
@@ -37,7 +39,16 @@ from lms_desktop.client.students.attention import AttentionTracker
 from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.clock import PastClock, read_clock
 from lms_desktop.demo.cluster import find_leader
-from lms_desktop.demo.content import algorithms, answers, biology, discussions, halving, posting, report_cards
+from lms_desktop.demo.content import (
+    algorithms,
+    answers,
+    biology,
+    discussions,
+    halving,
+    paper_test,
+    posting,
+    report_cards,
+)
 from lms_desktop.demo.content.people import CLASS, PASSPHRASE
 from lms_desktop.demo.content.timeline import Timeline, school_date, school_time
 from lms_desktop.demo.school import ZONE
@@ -141,6 +152,7 @@ def test_the_school_is_in_its_sixth_week_with_something_waiting_for_each_role(sc
         await check_attendance_and_attention(omar)
         await check_staff_messages(omar)
         await check_plan_items(omar)
+        await check_paper_test(omar)
         await check_reports(omar)
         await check_student(await open_session(school, "mia"))
         await check_administrator(await open_session(school, "ines"))
@@ -263,6 +275,16 @@ async def check_plan_items(omar: Session) -> None:
     assert [row.username for row in rows if not row.released_grade] == ["sofia"]
     (page,) = (item for item in (await load_plan(omar, main)).items if item.title == posting.PAGE.title)
     assert await find_linked_courses(omar, main, page.plan_id) == {elective}
+
+
+async def check_paper_test(omar: Session) -> None:
+    details = await load_course_details(omar, course=await find_course(omar, biology.COURSE))
+    (test,) = (row for row in details.assignments if row.content.title == paper_test.TITLE)
+    results = await QuizScorer(omar, test.assignment).load()
+    assert count_progress(results).unclear == 1
+    rows = results.grading_list.rows
+    assert [row.username for row in rows if not row.released_grade] == [paper_test.UNDECIDED]
+    assert len({row.released_grade.points for row in rows if row.released_grade}) > 2
 
 
 async def check_reports(omar: Session) -> None:

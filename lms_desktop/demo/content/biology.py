@@ -1,10 +1,10 @@
-"""A small elective that began three weeks ago, with a video, a teaching assistant and a lab group."""
+"""A small elective in its third week, with a video, a test on paper, a teaching assistant and a lab group."""
 
 from typing import Final
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import get_assignment
-from lms_desktop.demo.content import columns
+from lms_desktop.demo.content import columns, paper_test
 from lms_desktop.demo.content.homework import (
     Homework,
     StudentWork,
@@ -48,6 +48,7 @@ def schedule(timeline: Timeline, classroom: Classroom, assistant: int) -> None:
     timeline.at(second, drafts.publish, instructor, course=course, content=_ZONES)
     timeline.at(second, publish_reading, classroom, _SAMPLE["materials"][0])
     timeline.at(second, publish_worksheet, classroom, _SAMPLE["assignments"][0], _PROFILE.due)
+    paper_test.schedule(timeline, classroom)
     timeline.at(third, drafts.publish, instructor, course=course, content=_REEFS)
     timeline.at(third, publish_reading, classroom, _SAMPLE["materials"][1])
     timeline.at(third, publish_worksheet, classroom, _SAMPLE["assignments"][1], school_time(10, "12:00"))

@@ -5,6 +5,7 @@ from typing import Final
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.announcements import list_announcements
+from lms_desktop.client.paper.own_scripts import list_new_scripts
 from lms_desktop.client.session import Session
 from lms_desktop.demo.content.people import performance
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
@@ -12,6 +13,7 @@ from lms_desktop.school.courses.announcements import AnnouncementSeen
 from lms_desktop.school.courses.assignments import AssignmentSeen
 from lms_desktop.school.courses.materials import MaterialRead, list_unread_materials
 from lms_desktop.school.grading.grades import GradeSeen
+from lms_desktop.school.records import RecordSeen
 from lms_desktop.school.schema import Command
 from lms_desktop.school.submissions.submission_status import list_student_statuses
 
@@ -34,6 +36,7 @@ async def _catch_up(classroom: Classroom) -> None:
                 marks.append(GradeSeen(status.released))
             elif status.submission is None:
                 marks.append(AssignmentSeen(status.assignment))
+        marks += [RecordSeen(script.item) for script in await list_new_scripts(student)]
         for row in await student.query(list_unread_materials, person.number):
             if performance(person.username, row.content.title) >= _LEAST_PERFORMANCE_TO_READ:
                 marks.append(MaterialRead(row.material, row.revision))

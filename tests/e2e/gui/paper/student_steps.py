@@ -20,9 +20,9 @@ def _grade(story: PaperStory, name: str) -> str:
 
 def _check_readings(story: PaperStory, name: str, screen: str) -> None:
     """Check that a screen lists the letters that a student marked, in the order of their copy."""
-    shown = re.findall(r"Read as: ([A-D](?:, [A-D])*|No answer)", screen)
+    shown = re.findall(r"Read as: ([A-D](?:, [A-D])*|no answer)", screen)
     answers = answers_of(story.sheets, name).values()
-    assert shown == [", ".join(answer.letters) or "No answer" for answer in answers], screen
+    assert shown == [", ".join(answer.letters) or "no answer" for answer in answers], screen
 
 
 async def read_script_at_school(story: PaperStory) -> None:
