@@ -92,10 +92,10 @@ class BubbleDecision(Record):
 
 
 class PageRegion(NamedTuple):
-    """Part of a page. `box` is None if the scan is not straightened, so that only the whole page will do."""
+    """Part of a page, as it was printed. It is only approximate on a scan that is not straightened."""
 
     page: int
-    box: Box | None
+    box: Box
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,7 +170,7 @@ def read_answers(
         for entry in _scanned_groups(page):
             scanned[entry.group.item, entry.group.field].append(entry)
         for area in page.printed.written if page.printed else ():
-            written[area.item].append(_region(page, area.crop))
+            written[area.item].append(PageRegion(page.id, area.crop))
     decided = {(decision.item, decision.field): decision for decision in decisions}
     answers = []
     for number, prompt in _printed_order(prompts, pages):
@@ -217,13 +217,9 @@ def _scanned_groups(page: AnswerPage) -> list[_ScannedGroup]:
     readings = page.reading.bubbles
     is_read = page.reading.code is not None and len(readings) == len(groups)
     return [
-        _ScannedGroup(group, _region(page, group.crop), readings[index] if is_read else None)
+        _ScannedGroup(group, PageRegion(page.id, group.crop), readings[index] if is_read else None)
         for index, group in enumerate(groups)
     ]
-
-
-def _region(page: AnswerPage, box: Box) -> PageRegion:
-    return PageRegion(page.id, box if page.reading.is_straightened else None)
 
 
 def _page_ids(regions: Iterable[PageRegion]) -> tuple[int, ...]:

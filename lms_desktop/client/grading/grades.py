@@ -1238,7 +1238,7 @@ def _typed_part(draft: SavedGradeForm | None) -> object:
 def _withhold_reason(row: GradingRow) -> str:  # noqa: C901  # a flat list of reasons, in order of precedence
     """Return why a grade cannot be released, or an empty string if it can."""
     if row.saved_grade is None:
-        return _("no grade yet")
+        return _("absent") if row.script.content.is_absent else _("no grade yet")
     if row.decryption_error or row.script.error:
         return _("cannot be opened")
     if not row.has_unreleased_changes:

@@ -33,6 +33,11 @@ class ScriptQuestion:
         has_other_fields = len(self.answer.bubbles) < len(self.answer.prompt.fields)
         return has_other_fields and not self.scored.result.is_withdrawn
 
+    @property
+    def awaits_points(self) -> bool:
+        """Whether it is graded by hand, and has no points yet."""
+        return self.is_graded_by_hand and self.scored.points is None
+
 
 def list_script_questions(results: QuizResults, rows: Iterable[GradingRow]) -> list[ScriptQuestion]:
     """Return these students' answers by question, in the author's order, and then in the order of `rows`."""
@@ -66,5 +71,5 @@ def count_progress(results: QuizResults) -> ScriptProgress:
     return ScriptProgress(
         sum(len(question.unclear) for question in questions),
         len(written),
-        sum(question.scored.points is None for question in written),
+        sum(question.awaits_points for question in written),
     )

@@ -11,10 +11,13 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.paper.scripts import MAX_SCRIPT_PAGES
 from lms_desktop.views.paper.editor import PileEditor
 from lms_desktop.views.paper.page_groups import student_names
+from lms_desktop.views.paper.preview import ScanPreview
 from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import Notifier
+
+PREVIEW_HEIGHT = 280  # pixels
 
 
 class SplitPagesDialog(Dialog):
@@ -48,26 +51,45 @@ class SplitPagesDialog(Dialog):
 
 
 class _PlacePageDialog(Dialog):
-    """Asks whose a page is. It suggests nobody, so that a careless Enter gives the page to nobody."""
+    """Asks whose a page is. It suggests nobody, so that a careless Enter gives the page to nobody.
+
+    It shows the page, because it would cover the name on the one behind it.
+    """
 
     def __init__(
-        self, parent: QWidget, messages: Notifier, name: str, title: str, students: dict[int, str]
+        self,
+        parent: QWidget,
+        messages: Notifier,
+        name: str,
+        title: str,
+        students: dict[int, str],
+        preview: ScanPreview,
     ) -> None:
-        super().__init__(parent, name, title, _("Assign"), messages, width=440)
+        super().__init__(parent, name, title, _("Assign"), messages, width=680)
         self.student = DropDown(f"{name}.student", _("Student"))
         self.student.addItem(_("Choose a student"), 0)
         self.student.replace_items((text, student) for student, text in students.items())
         self.student.currentIndexChanged.connect(lambda index: self.submit_button.setEnabled(index > 0))
         self.submit_button.setEnabled(False)
-        self.add(form_field(_("&Student"), self.student))
+        self.preview = preview
+        preview.setFixedHeight(PREVIEW_HEIGHT)
+        self.add(preview, form_field(_("&Student"), self.student))
+        self.student.setFocus()
 
 
 class AttachPagesDialog(_PlacePageDialog):
     """Adds pages to a student's script as extra sheets."""
 
-    def __init__(self, parent: QWidget, messages: Notifier, editor: PileEditor, pages: Sequence[int]) -> None:
+    def __init__(
+        self,
+        parent: QWidget,
+        messages: Notifier,
+        editor: PileEditor,
+        pages: Sequence[int],
+        preview: ScanPreview,
+    ) -> None:
         names = student_names(editor.review)
-        super().__init__(parent, messages, "attach_pages", _("Attach to a student"), names)
+        super().__init__(parent, messages, "attach_pages", _("Attach to a student"), names, preview)
         self._editor = editor
         self._pages = pages
         self.add(label(_("It goes at the end of their script, as an extra page."), "muted", wrap=True))
@@ -82,7 +104,9 @@ class AttachPagesDialog(_PlacePageDialog):
 class IdentifyPageDialog(_PlacePageDialog):
     """Says which printed page a scan is. Students who lack a page come first."""
 
-    def __init__(self, parent: QWidget, messages: Notifier, editor: PileEditor, page: int) -> None:
+    def __init__(
+        self, parent: QWidget, messages: Notifier, editor: PileEditor, page: int, preview: ScanPreview
+    ) -> None:
         review = editor.review
         missing = review.issues_of(PileIssueKind.MISSING)
         names = student_names(review)
@@ -92,7 +116,7 @@ class IdentifyPageDialog(_PlacePageDialog):
         for student, name in names.items():
             if review.printed_pages(student):
                 students.setdefault(student, name)
-        super().__init__(parent, messages, "identify_page", _("Identify page"), students)
+        super().__init__(parent, messages, "identify_page", _("Identify page"), students, preview)
         self._editor = editor
         self._review = review
         self._page = page

@@ -96,6 +96,8 @@ class ReviewTab(QWidget):
         super().__init__()
         self._messages = messages
         self._editor = editor
+        self._images = images
+        self._thumbnails = thumbnails
         self._names: dict[int, str] = {}
         self._shown: object = None
         columns: list[Column[PileIssue]] = [
@@ -232,11 +234,16 @@ class ReviewTab(QWidget):
             remedies["all_absent"] = _Remedy(text.format(n=count), partial(editor.mark_absent, remaining))
         return remedies
 
+    def _preview(self, issue: PileIssue) -> ScanPreview:
+        preview = ScanPreview("scripts.dialog_page", self._images, self._thumbnails)
+        preview.show_page(PageTile(issue.pages[0], ""), _(_ISSUE_TEXTS[issue.kind][0]))
+        return preview
+
     def _identify(self, issue: PileIssue) -> None:
-        IdentifyPageDialog(self, self._messages, self._editor, issue.page_ids[0]).open()
+        IdentifyPageDialog(self, self._messages, self._editor, issue.page_ids[0], self._preview(issue)).open()
 
     def _attach(self, issue: PileIssue) -> None:
-        dialog = AttachPagesDialog(self, self._messages, self._editor, issue.page_ids)
+        dialog = AttachPagesDialog(self, self._messages, self._editor, issue.page_ids, self._preview(issue))
         dialog.student.setCurrentIndex(max(dialog.student.findData(issue.student), 0))
         dialog.open()
 

@@ -421,9 +421,7 @@ class Banner(QFrame):
 class EmptyState(QWidget):
     """A placeholder for an empty view, with an icon, title, message and optional action."""
 
-    def __init__(
-        self, icon_name: str, title: str, message: str = "", action: QAbstractButton | None = None
-    ) -> None:
+    def __init__(self, icon_name: str, title: str, message: str = "", action: QWidget | None = None) -> None:
         super().__init__()
         self._icon = IconLabel(icon_name, "muted", 40)
         self.title = label(title, "section", wrap=icon_name == "alert")

@@ -99,11 +99,11 @@ def test_a_question_on_a_missing_page_has_no_score() -> None:
     assert score(answer).points is None
 
 
-def test_a_page_identified_by_hand_is_decided_from_the_whole_page() -> None:
+def test_a_page_identified_by_hand_is_decided_by_a_person() -> None:
     page = replace(scanned_page(1, PROMPTS, {}), reading=PageReading(None, PageProblem.NO_CODE))
     answer = answer_to(CHOICE, [page])
     assert answer.origin.states == (AnswerState.UNCLEAR,)
-    assert answer.regions == (PageRegion(1, None),)
+    assert answer.regions == (PageRegion(1, answer.bubbles[0].group.crop),)
 
 
 def test_a_page_that_is_there_twice_is_unclear() -> None:

@@ -268,6 +268,8 @@ def test_every_problem_of_a_printed_pile_has_a_remedy(sorter: Sorter) -> None:
     for is_undone in (True, False):
         sorter.remedy(PileIssueKind.UNKNOWN, "identify")
         assert not actor.find("identify_page.ok").isEnabled()
+        assert actor.dialog("identify_page").preview.tile.id == torn
+        assert actor.dialog("identify_page").focusWidget() is actor.find("identify_page.student")
         QTest.keyClicks(actor.find("identify_page.student"), "Mia")
         assert actor.find("identify_page.number").currentText() == "Page 2 (missing)"
         actor.press("identify_page.ok")

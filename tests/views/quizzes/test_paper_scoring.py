@@ -8,8 +8,10 @@ import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.assessment.items import option_letter
+from lms_desktop.assessment.paper.readings import PageProblem, PageReading
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.grading.grades import GradingRow, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
@@ -118,6 +120,28 @@ def test_unclear_marks_are_decided_by_keyboard(set_quiz: Callable[..., Teacher])
     teacher.type(f"{mammals}\n")
     assert teacher.drafts == [400, 200, None]
     assert "No unclear marks are left" in omar.visible_text()
+    assert not page.findChild(QPushButton, "unclear.written_answers").isVisible()
+
+
+def test_a_page_identified_by_hand_scrolls_to_the_question_and_written_answers_come_next(
+    set_quiz: Callable[..., Teacher],
+) -> None:
+    teacher = set_quiz("essay", CHOICE)
+    omar = teacher.actor
+    script = teacher.scan(0, {CHOICE: "Venus"})
+    (scan,) = script.pages
+    unread = replace(scan, reading=PageReading(None, PageProblem.NO_CODE))
+    student = teacher.rows[0].student
+    omar.run(store_script(omar.window.session, teacher.quiz, student, replace(script, pages=(unread,))))
+    teacher.open("unclear_marks")
+    crop = omar.page.crop
+    omar.wait_until(lambda: crop.pictures)
+    assert [picture.height() for picture in crop.pictures] == [HEIGHT // UNITS_PER_PIXEL]
+    printed_top = scan.printed.bubbles[0].crop.top / HEIGHT
+    assert crop.answer_top / crop.heightForWidth(crop.width()) == pytest.approx(printed_top, abs=0.01)
+    teacher.type("0\n")
+    omar.press("unclear.written_answers")
+    omar.wait_for_text("1 written answer to grade")
 
 
 def test_written_answers_are_graded_question_by_question(set_quiz: Callable[..., Teacher]) -> None:

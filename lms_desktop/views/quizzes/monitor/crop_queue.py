@@ -92,10 +92,11 @@ class CropQueuePage(Page, Generic[V]):
         self._previous = button(_("&Previous"), f"{name}.previous", on_click=lambda: self.step(-1))
         self._next = button(_("&Next"), f"{name}.next", on_click=lambda: self.step(1))
         self._submit = button(_("&Save and continue"), f"{name}.save", kind="primary", on_click=self.submit)
-        route = Route("coursework", route.key, route.title)
+        route = Route("coursework", route.key, _("Quiz"))
         back = button(_("Back to the quiz"), f"{name}.back", on_click=lambda: context.navigate(route))
         self._states = QStackedWidget()
-        self._done = EmptyState("check", done, "", back)
+        self.done_actions = hbox(back)
+        self._done = EmptyState("check", done, "", wrap_layout(self.done_actions))
 
     def set_body(self, title: str, body: QWidget, hint: str) -> None:
         """Lay out the page around a `body` that contains `student` and `scroll_area`."""
@@ -117,6 +118,9 @@ class CropQueuePage(Page, Generic[V]):
     def show_progress(self) -> None:
         """Update `remaining`, and anything else that depends on `crops`."""
         raise NotImplementedError
+
+    def show_next_step(self, questions: Sequence[ScriptQuestion]) -> None:
+        """Update `done_actions`, given every answer of the class."""
 
     def submit(self) -> None:
         """Save the input, and call `advance`."""
@@ -144,6 +148,7 @@ class CropQueuePage(Page, Generic[V]):
         self._unloaded = {key: crop for key, crop in self._unloaded.items() if saved.get(key) is not crop}
         self.results = results
         self._quiz_title.set_full_text(results.quiz.title)
+        self.show_next_step(questions)
         self._replace_crops([self._unloaded.get(crop.key, crop) for crop in self.list_crops(questions)])
         self.scoring.request()
 

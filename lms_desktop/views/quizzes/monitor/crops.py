@@ -103,13 +103,17 @@ class CropView(QWidget):
         self.update()
 
     def _boxes(self, page: ScriptPage) -> list[Box]:
-        boxes = [region.box for region in self._regions if region.page == page.id and region.box]
+        boxes = [region.box for region in self._regions if region.page == page.id]
         return sorted(boxes, key=lambda box: (box.top, box.left))
 
     def _cut(self, page: ScriptPage, image: QImage) -> list[QImage]:
+        """A scan that is not straightened is shown whole, because its regions are only approximate."""
+        if not page.reading.is_straightened:
+            whole = image.transformed(QTransform().rotate(90 * page.quarter_turns))
+            if page is self._pages[0]:
+                self._answer_top = _to_pixels(self._boxes(page)[0], page, whole).top()
+            return [whole]
         rects = [_to_pixels(box, page, image) for box in self._boxes(page)]
-        if not rects:
-            return [image.transformed(QTransform().rotate(90 * page.quarter_turns))]
         if not self._context:
             return [image.copy(rect.intersected(image.rect())) for rect in rects]
         outlined = image.copy()

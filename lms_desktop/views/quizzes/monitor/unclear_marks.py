@@ -12,7 +12,7 @@ from lms_desktop.views.quizzes.monitor.bubbles import BubbleChooser, name_field
 from lms_desktop.views.quizzes.monitor.crop_queue import CropQueuePage, QueuedCrop
 from lms_desktop.views.quizzes.monitor.paper_progress import describe_unclear
 from lms_desktop.views.screen.page import PageContext, Route
-from lms_desktop.views.widgets.common import Card, clear_layout, label, shortcut, vbox, wrap_layout
+from lms_desktop.views.widgets.common import Card, button, clear_layout, label, shortcut, vbox, wrap_layout
 
 _Marked = tuple[int, ...] | None
 
@@ -36,7 +36,14 @@ class UnclearMarksPage(CropQueuePage[_Marked]):
         body = wrap_layout(vbox(self.student, self.scroll_area, question, stretch=1))
         hint = _("Type the letter, or 0 for no answer, and press Enter. Backspace goes back.")
         self.set_body(_("Unclear marks"), body, hint)
+        written = Route("written_answers", route.key, _("Grade by question"))
+        self._grade = button(written.title, "unclear.written_answers", kind="primary")
+        self._grade.clicked.connect(lambda: context.navigate(written))
+        self.done_actions.addWidget(self._grade)
         shortcut(self, "Ctrl+Z", lambda: self.step(-1))
+
+    def show_next_step(self, questions: Sequence[ScriptQuestion]) -> None:
+        self._grade.setVisible(any(question.awaits_points for question in questions))
 
     def list_crops(self, questions: Sequence[ScriptQuestion]) -> list[QueuedCrop[_Marked]]:
         """Marks that were decided during this visit stay, so that the user can go back to them."""
