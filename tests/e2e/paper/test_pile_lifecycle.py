@@ -30,13 +30,14 @@ from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import ActivateCourses
 from lms_desktop.school.courses.courses import Course
+from lms_desktop.school.machines.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.paper.scans import StoredScan
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.records import list_records
 from tests.e2e.courses.test_groups import add_assistant, save_group
-from tests.e2e.lab import has_blob, sign_in
+from tests.e2e.lab import Classroom, has_blob, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.paper.room import PaperRoom
@@ -44,8 +45,9 @@ from tests.e2e.recovery_kit import read_recovery_key
 from tests.support.async_tests import async_test
 from tests.support.attendance import enrol_class
 from tests.support.orphans import abandoned_history, grading_row
-from tests.support.piles import print_copies, read_as
+from tests.support.piles import add_scans, print_copies, read_as
 from tests.support.polling import eventually
+from tests.support.script_grading import put_on_paper
 from tests.support.scripts import page_jpeg
 
 
@@ -315,3 +317,50 @@ async def test_the_pile_and_scripts_survive_a_restore(room: PaperRoom, tmp_path:
         assert await read_blob(teacher, pile.pages[unassigned].scan.blob) == page_jpeg(unassigned)
         mia = await sign_in(classroom.school, classroom.students[0].person.username, machine)
         assert await first_image(room, mia, room.mia) == page_jpeg(mia_1)
+
+
+@pytest.mark.slow
+@async_test
+async def test_a_move_and_a_deletion_lost_in_a_disaster_recovery_are_restored(room: PaperRoom) -> None:
+    classroom = room.classroom
+    _pile, (mia_1, mia_2, yusuf_1, yusuf_2) = await room.confirm_both()
+    await room.release()
+    pile, (letter,) = await room.scan(None, file="letter.pdf")
+    async with abandoned_history(classroom):
+        pile = await arranging.attach_extra(room.teacher, pile, [mia_2], room.yusuf)
+        pile = await arranging.discard_pages(room.teacher, pile, [letter])
+        await arranging.delete_pages(room.teacher, pile, [letter])
+    teacher = await sign_in(classroom.school, room.teacher.person.username)
+    await eventually(lambda: count_lost_changes(teacher))
+
+    assert await restore_changes(teacher, (await load_lost_changes(teacher)).own) == {}
+    assert set((await room.pile(teacher)).pages) == {mia_1, mia_2, yusuf_1, yusuf_2}
+    assert await room.scripts(teacher) == {room.yusuf: [yusuf_1, yusuf_2, mia_2]}
+    assert await room.seen_by(await sign_in(classroom.school, "mia")) is None
+
+
+@pytest.mark.slow
+@async_test
+async def test_a_computer_that_was_off_erases_deleted_pages(lab: Classroom) -> None:
+    await put_on_paper(lab.instructor, lab.assignment)
+    where = {"course": lab.course, "assignment": lab.assignment}
+    third = lab.school.nodes[2]
+    pile, seen = await add_scans(lab.instructor, readings=[None], file="seen.pdf", **where)
+    manifest = pile.pages[seen[0]].scan.blob.manifest
+
+    async def has_copies(count: int) -> bool:
+        return sum(has_blob(node, manifest) for node in lab.school.nodes) == count
+
+    async def can_write() -> bool:
+        status = await lab.instructor.status()
+        return status.quorum and not (await lab.instructor.send(Void(), label="Probe")).is_pending
+
+    await eventually(lambda: has_copies(3))
+    third.kill()
+    await eventually(can_write)
+    pile, missed = await add_scans(lab.instructor, readings=[None], file="missed.pdf", **where)
+    pile = await arranging.discard_pages(lab.instructor, pile, seen + missed)
+    await arranging.delete_pages(lab.instructor, pile, seen + missed)
+    await eventually(lambda: has_copies(1))
+    await third.restart()
+    await eventually(lambda: has_copies(0))

@@ -28,12 +28,12 @@ from tests.support.paper_quizzes import publish_test
 
 @dataclass
 class PrintedQuiz(PaperRoom):
-    """Copy ``n`` has the option with ID ``n - 1`` marked, wherever it was printed."""
+    """Copy ``n`` has the option with ID ``n - 1`` marked in each question, wherever it was printed."""
 
     folder: Path
 
-    async def publish(self) -> None:
-        work = await publish_test(self.teacher, self.course, kinds=("single_choice",))
+    async def publish(self, *kinds: str) -> None:
+        work = await publish_test(self.teacher, self.course, kinds=kinds)
         self.assignment = work.record
 
     async def sit(self, students: list[int], options: PrintOptions, spares: int = 0) -> None:
@@ -85,7 +85,7 @@ class PrintedQuiz(PaperRoom):
 
 async def scored_quiz(classroom: Classroom, folder: Path) -> PrintedQuiz:
     quiz = PrintedQuiz(classroom, folder)
-    await quiz.publish()
+    await quiz.publish("true_false")  # With two options, exactly one student is right.
     await quiz.sit([quiz.mia, quiz.yusuf], PrintOptions())
     await arranging.confirm_scripts(quiz.teacher, await quiz.pile())
     assert sorted(map(sorted, (await quiz.score()).values())) == [["0"], ["1"]]
@@ -143,7 +143,7 @@ async def test_reprints_and_spares_are_scored_against_their_own_draws(
     classroom: Classroom, tmp_path: Path, options: PrintOptions
 ) -> None:
     quiz = PrintedQuiz(classroom, tmp_path)
-    await quiz.publish()
+    await quiz.publish("single_choice", "true_false")
     await quiz.sit([quiz.mia], options, spares=1)
     pile = await quiz.pile()
     (spare,) = pile.stacks
