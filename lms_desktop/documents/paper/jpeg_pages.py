@@ -1,4 +1,4 @@
-"""Encodes, crops and combines pages' JPEGs, in the scan subprocess. `page_images` is the app's side."""
+"""Encodes, shrinks and combines pages' JPEGs, in the scan subprocess. `page_images` is the app's side."""
 
 import io
 from collections.abc import Sequence
@@ -8,7 +8,7 @@ from typing import Final
 import pypdfium2
 from PIL import Image
 
-from lms_desktop.assessment.paper.layout import DEFAULT_LONG_SIDE_PT, Box
+from lms_desktop.assessment.paper.layout import DEFAULT_LONG_SIDE_PT
 from lms_desktop.documents.paper.scan_messages import PageImage
 
 JPEG_QUALITY: Final = 70
@@ -30,18 +30,6 @@ def shrink_jpeg(jpeg: bytes) -> bytes:
     image.draft(None, (max(int(image.width * scale), 1), max(int(image.height * scale), 1)))
     image.thumbnail((THUMBNAIL_SIDE, THUMBNAIL_SIDE), Image.Resampling.BILINEAR)
     return encode_jpeg(image)
-
-
-def crop_jpeg(jpeg: bytes, box: Box, page_size: tuple[int, int]) -> bytes:
-    """Return the part of `box` that is on the page. It has the same unit as `page_size`."""
-    image = _open(jpeg)
-    x_scale = image.width / page_size[0]
-    y_scale = image.height / page_size[1]
-    left = round(box.left * x_scale)
-    top = round(box.top * y_scale)
-    right = min(round((box.left + box.width) * x_scale), image.width)
-    bottom = min(round((box.top + box.height) * y_scale), image.height)
-    return encode_jpeg(image.crop((left, top, right, bottom)), quality=90)
 
 
 def jpegs_to_pdf(pages: Sequence[PageImage]) -> bytes:

@@ -1,6 +1,6 @@
-"""Crops, thumbnails and PDFs of scanned pages' JPEGs. Each function blocks, so call it in a thread.
+"""Thumbnails and PDFs of scanned pages' JPEGs. Each function blocks, so call it in a thread.
 
-They share one limited subprocess, because starting one takes longer than a crop.
+They share one limited subprocess, because starting one takes longer than a thumbnail.
 """
 
 import threading
@@ -11,10 +11,8 @@ from typing import Final
 
 import msgspec
 
-from lms_desktop.assessment.paper.layout import Box, PrintedPage
 from lms_desktop.documents.paper.scan_messages import (
     ComposeRequest,
-    CropRequest,
     PageImage,
     PageImageRequest,
     ThumbnailRequest,
@@ -23,7 +21,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
 
-__all__ = ["PageImage", "compose_pdf", "crop_page", "make_thumbnail"]
+__all__ = ["PageImage", "compose_pdf", "make_thumbnail"]
 
 PAGE_IMAGE_LIMITS: Final = ResourceLimits(seconds=20.0, memory=1_000_000_000)
 
@@ -37,11 +35,6 @@ def compose_pdf(pages: Sequence[PageImage]) -> bytes:
         UserFacingError: An image is damaged, or there are none.
     """
     return _call(ComposeRequest(tuple(pages)))
-
-
-def crop_page(jpeg: bytes, box: Box, page: PrintedPage) -> bytes:
-    """Return a box of a straightened page as a JPEG. Raises `UserFacingError` if the image is damaged."""
-    return _call(CropRequest(jpeg, box, (page.width, page.height)))
 
 
 def make_thumbnail(jpeg: bytes) -> bytes:

@@ -4,7 +4,7 @@ from typing import Literal
 
 import msgspec
 
-from lms_desktop.assessment.paper.layout import Box, PrintLayout
+from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.assessment.paper.readings import PageReading
 
 ScanProblem = Literal["damaged", "password", "unsupported", "large"]
@@ -60,19 +60,11 @@ class ComposeRequest(msgspec.Struct, tag=True):
     pages: tuple[PageImage, ...]
 
 
-class CropRequest(msgspec.Struct, tag=True):
-    """Cut a box out of a page of `size`, both in tenths of a point. The response is a JPEG."""
-
-    jpeg: bytes
-    box: Box
-    size: tuple[int, int]
-
-
 class ThumbnailRequest(msgspec.Struct, tag=True):
     """Shrink a page. The response is a JPEG."""
 
     jpeg: bytes
 
 
-PageImageRequest = ComposeRequest | CropRequest | ThumbnailRequest
+PageImageRequest = ComposeRequest | ThumbnailRequest
 ScanRequest = AppendScanRequest | OpenScanRequest | UseLayoutsRequest | ReadPageRequest

@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from lms_desktop.assessment.paper.layout import PrintLayout
-from lms_desktop.documents.paper.jpeg_pages import crop_jpeg, jpegs_to_pdf, shrink_jpeg
+from lms_desktop.documents.paper.jpeg_pages import jpegs_to_pdf, shrink_jpeg
 from lms_desktop.documents.paper.scan_messages import (
     AppendScanRequest,
     ComposeRequest,
-    CropRequest,
     OpenScanRequest,
     PageImageRequest,
     ReadPageRequest,
@@ -66,8 +65,6 @@ class ScanServer:
                 return self._read(index)
             case ComposeRequest(pages):
                 return jpegs_to_pdf(pages)
-            case CropRequest(jpeg, box, size):
-                return crop_jpeg(jpeg, box, size)
             case ThumbnailRequest(jpeg):
                 return shrink_jpeg(jpeg)
         return None

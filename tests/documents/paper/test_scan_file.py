@@ -16,7 +16,7 @@ from PIL import ExifTags, Image, ImageDraw, ImageFilter, ImageOps
 
 from lms_desktop.assessment.paper.layout import Box, PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem
-from lms_desktop.documents.paper.page_images import PageImage, compose_pdf, crop_page, make_thumbnail
+from lms_desktop.documents.paper.page_images import PageImage, compose_pdf, make_thumbnail
 from lms_desktop.documents.paper.printing import PrintedTest
 from lms_desktop.documents.paper.scan_file import MAX_SCAN_PAGES, ScanFile, ScannedPage
 from lms_desktop.errors import UserFacingError
@@ -338,15 +338,6 @@ def test_composing_keeps_each_jpeg_with_its_size_and_rotation() -> None:
         assert turned[:, 1].mean() > 200 > 50 > turned[:, -2].mean()
     imported = np.asarray(decode(read(pdf)[1].image))
     assert imported[:, 1].mean() > 200 > 50 > imported[:, -2].mean()
-
-
-def test_a_crop_shows_its_box_and_stops_at_the_edge_of_the_page(layout: PrintLayout) -> None:
-    page = layout.copies[0].pages[0]
-    image = Image.new("L", A4, 255)
-    image.paste(0, (1_000, 500, 1_240, 600))
-    crop = decode(crop_page(image_file(image), Box(4_800, 2_400, 5_000, 480), page))
-    assert crop.size == (240, 100)
-    assert np.asarray(crop).mean() < 5
 
 
 def test_a_damaged_image_is_reported_and_the_next_one_is_shown() -> None:
