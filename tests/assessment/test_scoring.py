@@ -21,6 +21,7 @@ from lms_desktop.assessment.quiz import (
     build_quiz,
 )
 from lms_desktop.assessment.types.base import InvalidItemError
+from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
@@ -176,3 +177,9 @@ def test_a_published_question_returns_to_the_bank_in_its_authors_order() -> None
         key = build_quiz(QuizPlan(tuple(map(FixedQuestion, bank))), bank, secret)
         for source, item in zip(key.sources, key.items, strict=True):
             assert as_bank_item(item, bank[source]) == bank[source]
+
+
+def test_every_option_with_full_credit_is_correct() -> None:
+    body = SingleChoice(answers(blue=100, red=50, green=100))
+    assert body.correct_options(0) == [0, 2]
+    assert FillInBlanks((Blank(body),)).correct_options(0) == [0, 2]

@@ -95,6 +95,10 @@ class ItemBody(Record):
         """Return the `Response.values` of a best answer, or () if there is no key."""
         return ()
 
+    def correct_options(self, field: int) -> list[int]:
+        """Return the IDs of a field's options that are in any best answer."""
+        return Response(0, self.solution()).chosen(len(self.fields()[field].options), field)
+
     def accepted_answers(self) -> tuple[str, ...]:
         """Describe for graders what earns credit in each field. It equals `solution` if that says it all."""
         return self.solution()

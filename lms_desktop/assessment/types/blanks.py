@@ -107,6 +107,9 @@ class FillInBlanks(ItemBody, tag="blanks"):
             reasons.append(others.format(percent=round(100 * fraction)))
         return Evaluation(None, feedback, parts, " ".join(reasons))
 
+    def correct_options(self, field: int) -> list[int]:
+        return self.blanks[field].body.correct_options(0)
+
     def accepted_answers(self) -> tuple[str, ...]:
         return tuple(blank.body.accepted_answers()[0] for blank in self.blanks)
 

@@ -23,3 +23,7 @@ class SingleChoice(ChoiceBody, tag="single_choice"):
 
     def solution(self) -> tuple[str, ...]:
         return (str(max(range(len(self.options)), key=lambda index: self.options[index].credit)),)
+
+    def correct_options(self, field: int) -> list[int]:
+        best = max(option.credit for option in self.options)
+        return [index for index, option in enumerate(self.options) if option.credit == best]

@@ -5,7 +5,7 @@ from html import escape
 from typing import Final
 
 from lms_desktop.assessment.items import option_letter
-from lms_desktop.assessment.prompts import AnswerField, Response
+from lms_desktop.assessment.prompts import AnswerField
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.assessment.types.base import ItemBody, describe_answers
 from lms_desktop.assessment.types.blanks import FillInBlanks
@@ -72,5 +72,5 @@ def _answer(body: ItemBody, index: int, field: AnswerField) -> str:
     if isinstance(body, SingleChoice):
         shares = ((letter, body.options[option].credit) for option, letter in letters.items())
         return describe_answers((letter, credit) for letter, credit in shares if credit > 0)
-    correct = Response(0, body.solution()).chosen(len(field.options), index)
+    correct = body.correct_options(index)
     return " + ".join(letter for option, letter in letters.items() if option in correct)

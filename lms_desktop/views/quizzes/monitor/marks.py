@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMark, ScoredResponse
 from lms_desktop.assessment.items import QuizItem, option_letter, option_text
-from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -98,14 +98,13 @@ class MarkEditor(QWidget):
 def describe_key(item: QuizItem, prompt: ItemPrompt) -> str:
     """Return Markdown with everything that earns credit, by its letter in `prompt`, and any notes."""
     fields = prompt.fields
-    solution = Response(0, item.body.solution())
     text = ""
     for index, accepted in enumerate(item.body.accepted_answers()):
         field = fields[index]
         caption = _("Correct answer")
         if part := name_field(fields, index):
             caption = _("Correct answer ({part})").format(part=part)
-        correct = solution.chosen(len(field.options), index)
+        correct = item.body.correct_options(index)
         options = [
             f"({option_letter(position)}) {option_text(field, option)}"
             for position, (option, _text) in enumerate(field.displayed_options)

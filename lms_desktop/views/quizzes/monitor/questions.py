@@ -9,7 +9,6 @@ from lms_desktop.assessment.attempt_scores import ScoredResponse
 from lms_desktop.assessment.item_analysis import ItemStatistics
 from lms_desktop.assessment.items import QuizItem, option_letter, option_text
 from lms_desktop.assessment.paper.responses import AnswerState
-from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import as_bank_item
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
@@ -289,11 +288,10 @@ def _charts(row: AnalysedQuestion) -> list[tuple[str, list[Bar]]]:
                 percent_histogram(100 * share / FULL_CREDIT for share in shares if share is not None),
             )
         ]
-    solution = Response(row.index, row.item.body.solution())
     for position, field in enumerate(fields):
         if field.options:
             counts = statistics.option_counts(field, position)
-            correct = solution.chosen(len(field.options), position)
+            correct = row.item.body.correct_options(position)
             answers = [
                 ((option_letter(option), option in correct), counts[option])
                 for option in range(len(field.options))
