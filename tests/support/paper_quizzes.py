@@ -30,7 +30,9 @@ async def publish_test(
     numbers, _sent = await bank.add([ITEMS[kind] for kind in kinds])
     plan = QuizPlan(tuple(map(FixedQuestion, numbers)), settings)
     due = await staff.now_ms() + DAY
-    await publish_quiz_draft(bank, PLAN_ID, QuizDraft("Planets test", "", due, plan, is_on_paper=is_on_paper))
+    await publish_quiz_draft(
+        bank, PLAN_ID, QuizDraft("Planets test", "Use a pencil.", due, plan, is_on_paper=is_on_paper)
+    )
     return await find_test(staff, course)
 
 

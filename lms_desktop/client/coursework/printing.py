@@ -151,7 +151,8 @@ async def prepare_run(
         seeds = [questions.seed(status.student, 1) for status in named]
         seeds += [questions.seed(SPARE, number) for number in range(1, choices.spares + 1)]
     copies = [CopyToPrint(name, seed) for name, seed in zip(names, seeds, strict=True)]
-    printed = await print_quiz(title, options, copies, _mark_withdrawn(key, source.withdrawn), progress)
+    key = _mark_withdrawn(key, source.withdrawn)
+    printed = await print_quiz(title, options, copies, key, progress, instructions=source.row.content.text)
     return PreparedRun(source, students, options, printed)
 
 

@@ -246,7 +246,7 @@ def write_file(destination: Path, data: bytes) -> Path:
 
 def safe_file_name(name: str, *, fallback: str) -> str:
     """Turn user input into a file name of at most 120 safe characters, or `fallback` if none remain."""
-    cleaned = "".join(char if char.isalnum() or char in " .-_()" else "_" for char in name).strip(" .")
+    cleaned = "".join(char if char.isalnum() or char in " .-_()'’" else "_" for char in name).strip(" .")
     return cleaned[:120] or fallback
 
 

@@ -84,6 +84,7 @@ class PrintJob(msgspec.Struct, frozen=True):
     options: PrintOptions
     copies: tuple[CopyToPrint, ...]
     source: QuizKey | bytes
+    instructions: str = ""
 
 
 class PrintStep(msgspec.Struct, frozen=True, tag=True):
@@ -109,17 +110,19 @@ async def print_quiz(
     copies: Sequence[CopyToPrint],
     key: QuizKey,
     progress: PrintProgress | None = None,
+    *,
+    instructions: str = "",
 ) -> PrintedTest:
     """Print each copy's own draw of a quiz, and the answer key, in the user's language.
 
     Questions are numbered from 1 in the order of the draw. Text-only items have no number.
+    `instructions` is Markdown, and is printed above the first question.
 
     Raises:
         PrintError: There are no copies, or too many copies or pages, or the subprocess exceeded its limits.
     """
-    return await _print(
-        PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), key), progress
-    )
+    job = PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), key, instructions)
+    return await _print(job, progress)
 
 
 async def print_pdf(

@@ -89,6 +89,7 @@ def test_file_is_written_atomically(tmp_path: Path) -> None:
         ("../../etc/passwd", "_.._etc_passwd"),
         ("C:\\work\\a.pdf", "C__work_a.pdf"),
         ("essay.pdf", "essay.pdf"),
+        ("Students' copies", "Students' copies"),
         ("...", "file.pdf"),
         ("доклад 1.pdf", "доклад 1.pdf"),
         ("a\x00b\n.pdf", "a_b_.pdf"),

@@ -285,6 +285,27 @@ def test_a_question_that_fits_on_a_page_is_not_divided() -> None:
     assert [[area.question for area in page.written] for page in all_pages(test)] == [[1, 2], [3]]
 
 
+@pytest.mark.parametrize("answer_sheet", [False, True])
+def test_the_instructions_come_before_the_first_question(answer_sheet: bool) -> None:
+    settings = PrintOptions(answer_sheet=answer_sheet)
+    key = quiz_of(choice("One?"))
+    test = asyncio.run(print_quiz("Test", settings, COPIES, key, instructions="**No** calculators."))
+    for text in page_texts(test.questions if answer_sheet else test.copies):
+        assert text.index("No calculators.") < text.index("One?")
+
+
+def test_a_written_area_includes_the_gaps_in_its_question(every_type: PrintedTest) -> None:
+    prompts = sample_quiz(settings=SHUFFLED).content().prompts
+    index, crop = next(
+        (index, area.crop)
+        for index, page in enumerate(all_pages(every_type))
+        for area in page.written
+        if prompts[area.item].kind == "blanks"
+    )
+    inside = crop.left, crop.top + 3 * MM, crop.left + crop.width, crop.top + crop.height
+    assert re.search(r"__\s*\d+\.1\s*__", text_in(every_type.copies, index, *inside))
+
+
 def test_duplex_pads_each_copy_with_a_coded_page() -> None:
     test = printed(quiz_of(choice("One?")), PrintOptions(duplex=True))
     assert_codes_match(test)

@@ -87,7 +87,11 @@ class QuestionPieces:
             source = self._texts.markdown(self.prompt.attribution, width - indent, self._context, SMALL_SIZE)
             below += [Piece(SPACE), *source.slices]
         fits = text.height + sum(piece.height for piece in below) <= MAX_PIECE_HEIGHT
-        pieces = [piece.moved(indent) for piece in (*([text.whole] if fits else text.slices), *below)]
+        above = [text.whole] if fits else text.slices
+        if with_answers and self._may_write_on(text):
+            crop = WrittenCrop(self._number, self.prompt.item)
+            above = [piece.cropped(width - indent, crop) for piece in above]
+        pieces = [piece.moved(indent) for piece in (*above, *below)]
         continued = Piece(0)
         if self._number:
             pieces[0] = overlay(pieces[0], self._heading(text, width))
@@ -95,6 +99,11 @@ class QuestionPieces:
         if text.is_right_to_left:
             pieces = [piece.mirrored(width) for piece in pieces]
         return PieceGroup(pieces, continued)
+
+    def _may_write_on(self, text: LaidOutText) -> bool:
+        """Students also answer in a gap of the question or just after it, so graders must see that too."""
+        is_written = any(not field.options for field in self.prompt.fields)
+        return is_written and (self._has_blanks or text.height <= MAX_INTRODUCTION_HEIGHT)
 
     def label(self, index: int) -> str:
         """Return the printed number of a field, such as "7" or "7.2"."""

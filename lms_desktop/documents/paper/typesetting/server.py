@@ -34,7 +34,7 @@ from lms_desktop.documents.paper.typesetting.questions import (
     number_questions,
     question_groups,
 )
-from lms_desktop.documents.paper.typesetting.text import TextLayouts
+from lms_desktop.documents.paper.typesetting.text import TextContext, TextLayouts
 from lms_desktop.i18n import _, format_integer, set_language
 from lms_desktop.system.pipe_server import serve_requests
 
@@ -116,9 +116,18 @@ class _RunPrinter:
             warnings=tuple(self._texts.warnings),
         )
 
+    def _groups(
+        self, questions: Sequence[QuestionPieces], width: float, *, with_answers: bool
+    ) -> list[PieceGroup]:
+        groups = question_groups(questions, width, with_answers=with_answers)
+        if not self._job.instructions.strip():
+            return groups
+        instructions = self._texts.markdown(self._job.instructions, width, TextContext(_("Instructions")))
+        return [PieceGroup(instructions.slices), *groups]
+
     def _question_pages(self, questions: Sequence[QuestionPieces]) -> list[PageBody]:
         area = body_rect(self._paper)
-        groups = question_groups(questions, area.width(), with_answers=True)
+        groups = self._groups(questions, area.width(), with_answers=True)
         return [PageBody(self._paper, page) for page in paginate(groups, area.height(), QUESTION_GAP)]
 
     def _answer_sheet(self, questions: Sequence[QuestionPieces]) -> list[PageBody]:
@@ -126,7 +135,7 @@ class _RunPrinter:
         return [PageBody(self._paper, page) for page in pages]
 
     def _question_paper(self, questions: Sequence[QuestionPieces]) -> bytes:
-        groups = question_groups(questions, plain_body_rect(self._paper).width(), with_answers=False)
+        groups = self._groups(questions, plain_body_rect(self._paper).width(), with_answers=False)
         return self._plain_pdf(groups, _("Answer on your answer sheet. Do not write on these pages."))
 
     def _answer_key(self, answers: Sequence[KeyEntries]) -> bytes:
