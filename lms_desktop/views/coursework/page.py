@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QApplication, QMenu
+from PySide6.QtWidgets import QApplication, QMenu, QPushButton
 from shiboken6 import isValid
 
 from lms_desktop.client.batch import require_committed, require_online
@@ -20,6 +20,7 @@ from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_availability, format_datetime, format_due, now_ms
 from lms_desktop.client.grading.points import format_grading
+from lms_desktop.client.paper.print_runs import load_print_runs
 from lms_desktop.client.paper.review import has_scripts
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
@@ -107,7 +108,8 @@ class CourseworkPage(Page):
         self._print = button(_("Print ..."), "coursework.print", on_click=self._open_print_dialog)
         self._scripts = button(_("Scripts"), "coursework.scripts", on_click=partial(self._open, "scripts"))
         self._scripts.setToolTip(_("Import scans, and sort their pages by student"))
-        self._needs_scripts = False
+        self._paper_step: QPushButton | None = None  # until there are scripts
+        self._primary: QPushButton | None = None
         self._actions = FlowLayout(self._preview, self._live, self._print, self._scripts, self._grade)
         self._more = icon_button("more", "coursework.more", _("More actions"))
         attach_lazy_menu(self._more, self._fill_menu)
@@ -177,8 +179,7 @@ class CourseworkPage(Page):
             return
         course = await get_course(self.session, work.course)
         data = await EditorData.load(self.session, work) if course.is_staff and not course.archived else None
-        is_on_paper = work.row is not None and work.row.content.is_on_paper
-        self._needs_scripts = is_on_paper and not await has_scripts(self.session, work.record)
+        self._paper_step = await self._find_paper_step(work, course)
         self._bank = self._bank or ItemBank(self.session, work.course)
         if data and work.is_quiz and work.row is None:
             await self._bank.load()
@@ -194,10 +195,21 @@ class CourseworkPage(Page):
         self._show(work, course, data)
         if self.results is not None:
             await self.results.load()
+            self._mark_primary_action()
             if self._requested_question is not None:
                 self.tabs.setCurrentIndex(Tab.RESULTS)
                 self.results.questions.table.select(self._requested_question)
                 self._requested_question = None
+
+    async def _find_paper_step(self, work: Coursework, course: CourseRow) -> QPushButton | None:
+        """An assignment need not be printed from the app, but a quiz must."""
+        session = self.session
+        if work.row is None or not work.row.content.is_on_paper or await has_scripts(session, work.record):
+            return None
+        if not (work.is_quiz and can_print(self, work, course)):
+            return self._scripts
+        runs = await load_print_runs(session, course=work.course, assignment=work.record)
+        return self._scripts if runs else self._print
 
     def _show(self, work: Coursework, course: CourseRow, data: EditorData | None) -> None:
         before = self.work
@@ -364,16 +376,18 @@ class CourseworkPage(Page):
         self.refresh()
 
     def _mark_primary_action(self) -> None:
-        """Grading is the primary action, unless there is something to save, to start or to scan."""
+        """Grading is the primary action, unless there is something to save or start, or a step on paper."""
         tab = self.tabs.currentIndex()
         is_editing = tab in EDIT_TABS or (self.editor is not None and self.editor.has_changes)
         quiz = self.work.row.quiz if self.work and self.work.row else None
         is_proctoring = tab == Tab.ATTEMPTS and quiz is not None and quiz.exam_mode
-        primary = self._scripts if self._needs_scripts else self._grade
-        for control in (self._scripts, self._grade):
-            restyle(
-                control, kind="primary" if control is primary and not (is_editing or is_proctoring) else ""
-            )
+        scoring_step = self.results.next_step if self.results else None
+        primary = None if is_editing or is_proctoring else self._paper_step or scoring_step or self._grade
+        if self._primary is not None and self._primary is not primary:
+            restyle(self._primary, kind="")
+        if primary is not None:
+            restyle(primary, kind="primary")
+        self._primary = primary
 
     def _open(self, screen: str) -> None:
         assert self.work is not None
@@ -401,11 +415,15 @@ class CourseworkPage(Page):
                 tab.on_changes(changes)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """Students' work changes only the results."""
+        """Students' work changes only the results and the next step."""
         if changes.students is None or changes.select(Changes.COURSES | Changes.PEOPLE):
             await self.load()
-        elif self.results is not None:
+            return
+        if self._paper_step and self.work and await has_scripts(self.session, self.work.record):
+            self._paper_step = None
+        if self.results is not None:
             await self.results.load()
+        self._mark_primary_action()
 
     def close_page(self) -> None:
         for part in (self.editor, self.results):

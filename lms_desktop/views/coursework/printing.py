@@ -49,4 +49,6 @@ async def open_print_dialog(page: Page, work: Coursework) -> None:
 
 
 async def _open(page: Page, assignment: int) -> None:
-    PrintTestDialog(page, page.context, await load_print_source(page.session, assignment)).open()
+    dialog = PrintTestDialog(page, page.context, await load_print_source(page.session, assignment))
+    dialog.rejected.connect(page.refresh)
+    dialog.open()

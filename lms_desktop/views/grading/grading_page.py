@@ -504,7 +504,8 @@ class GradingPage(Page):
     async def _open(self, version: SubmissionRow | None) -> None:
         self._failed_version = None
         if isinstance(self.quiz, ScriptAnswersPane) and self._row is not None:
-            await self.quiz.show_student(self._row)
+            thread = self.form.open_request
+            await self.quiz.show_student(self._row, thread.request.content.question if thread else None)
             return
         if isinstance(self.quiz, QuizAnswersPane) and self._row is not None:
             self._show_no_file("")

@@ -19,8 +19,10 @@ class _ScanCanvas(QWidget):
         self.image = QImage()
         self.quarter_turns = 0
 
-    def fit_to(self, width: int) -> None:
+    def fit_to(self, width: int, height: int | None) -> None:
         size = self.image.size().transposed() if self.quarter_turns % 2 else self.image.size()
+        if height is not None:
+            width = min(width, height * size.width() // max(size.height(), 1))
         self.resize(width, width * size.height() // max(size.width(), 1))
         self.update()
 
@@ -36,6 +38,7 @@ class ScanPreview(QWidget):
     def __init__(self, object_name: str, images: ScanImages, thumbnails: ScanImages) -> None:
         super().__init__()
         self.tile: PageTile | None = None
+        self._is_whole = False
         self._images = images
         self._thumbnails = thumbnails
         self._caption = ElidedLabel("", "strong")
@@ -50,8 +53,9 @@ class ScanPreview(QWidget):
         images.loaded.connect(self._update_image)
         thumbnails.loaded.connect(self._on_thumbnail_loaded)
 
-    def show_page(self, tile: PageTile | None, caption: str = "") -> None:
-        """Show a page from its top, where the name usually is. None shows only the caption."""
+    def show_page(self, tile: PageTile | None, caption: str = "", *, is_whole: bool = False) -> None:
+        """Show a page from its top, where the name usually is, or all of it. None shows only the caption."""
+        self._is_whole = is_whole
         if tile is None or self.tile is None or tile.id != self.tile.id:
             self._area.verticalScrollBar().setValue(0)
         self.tile = tile
@@ -85,4 +89,5 @@ class ScanPreview(QWidget):
 
     def _fit(self) -> None:
         room = self.width() - self._area.verticalScrollBar().sizeHint().width()
-        self.canvas.fit_to(min(room, max(READABLE_WIDTH, self.height())))
+        height = self._area.maximumViewportSize().height() if self._is_whole else None
+        self.canvas.fit_to(min(room, max(READABLE_WIDTH, self.height())), height)

@@ -95,11 +95,7 @@ class _PrintForm(QWidget):
         self._page_size.setCurrentText(context.preferences.page_size)  # if one has been chosen
         self._duplex = check_box("print_test.duplex", _("&Double-sided"), checked=context.preferences.duplex)
         self._answer_sheet = check_box("print_test.answer_sheet", _("Separate ans&wer sheet"))
-        note = _(
-            "Everyone gets the same questions, on a question paper that you can reuse with any answer sheet "
-            "that shows the same version. Another class's copy of this quiz has the same version only "
-            "without Shuffle options and random questions."
-        )
+        note = _("Everyone gets the same questions, on a question paper that you can collect and use again.")
         self._sheet_note = label(note, "small", wrap=True)
 
         sizes = form_field(_("Spare copies"), self._spares), form_field(_("Paper size"), self._page_size)

@@ -8,6 +8,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.paper import arranging
+from lms_desktop.client.paper.pile import PilePage
 from lms_desktop.client.paper.review import PileIssue, PileIssueKind
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.paper.dialogs import AttachPagesDialog, IdentifyPageDialog
@@ -165,20 +166,34 @@ class ReviewTab(QWidget):
         advice = [_(_ISSUE_TEXTS[issue.kind][1])]
         if issue.kind is _Kind.REPEATED and not issue.is_open:
             advice.append(_("Unless you choose, Confirm keeps the newer one."))
+        if issue.kind is _Kind.UNKNOWN and (name := self._name_before(issue.pages[0])):
+            advice.append(_("The page before it in the file belongs to {name}.").format(name=name))
         if issue.student in self._editor.review.released:
             advice.append(_("The grade is released. The student sees a new page only after another release."))
         return " ".join(advice)
 
+    def _name_before(self, page: PilePage) -> str:
+        """An extra sheet often has no name, and is usually scanned with the rest of its script."""
+        place = page.scan.file, page.scan.index - 1
+        for student in self._editor.review.pile.students.values():
+            for other in student.pages:
+                if (other.scan.file, other.scan.index) == place:
+                    return self._names[student.student]
+        return ""
+
     def _show_pages(self, issue: PileIssue | None) -> None:
         is_pair = issue is not None and issue.kind is _Kind.REPEATED
-        self.right.setVisible(is_pair)
+        may_hide_writing = issue is not None and issue.kind in (_Kind.UNKNOWN, _Kind.BLANK)
+        self.right.setVisible(is_pair or may_hide_writing)
         if issue is None or not issue.pages:
             self.left.show_page(None)
         elif is_pair:
             self.left.show_page(PageTile(issue.pages[-2], ""), _("Older scan"))
             self.right.show_page(PageTile(issue.pages[-1], ""), _("Newer scan"))
         else:
-            self.left.show_page(PageTile(issue.pages[0], ""), _(_ISSUE_TEXTS[issue.kind][0]))
+            tile = PageTile(issue.pages[0], "")
+            self.left.show_page(tile, _(_ISSUE_TEXTS[issue.kind][0]))
+            self.right.show_page(tile, _("Whole page"), is_whole=True)
 
     def _run(self, name: str) -> None:
         """Return to the list, so that a second Enter cannot apply a remedy to the next issue unseen."""

@@ -11,7 +11,7 @@ from lms_desktop.client.coursework.printing import load_print_source
 from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rubrics import are_names_hidden
-from lms_desktop.client.grading.script_questions import count_progress
+from lms_desktop.client.grading.script_questions import ScriptProgress, count_progress
 from lms_desktop.client.paper.import_job import ScanImportJob
 from lms_desktop.client.paper.review import PaperStep
 from lms_desktop.i18n import N_, _, ngettext
@@ -73,7 +73,6 @@ _NEXT_LABELS = {
     PaperStep.SPLIT: N_("Split into scripts ..."),
     PaperStep.ASSIGN: N_("Assign scripts"),
     PaperStep.REVIEW: N_("Review problems"),
-    PaperStep.GRADE: N_("Check unclear marks"),
 }
 
 
@@ -100,7 +99,7 @@ class ScriptsPage(Page):
         self._route = route
         self.assignment_id = route.key
         self._scorer = QuizScorer(context.session, route.key)
-        self._unclear_count = 0
+        self._progress = ScriptProgress(0, 0, 0)
         self.editor = PileEditor(context, route.key)
         self.editor.changed.connect(self._show)
         self.editor.restored.connect(self._show_restored)
@@ -183,11 +182,10 @@ class ScriptsPage(Page):
             self.imports.show_job(self._job)
             self._open_first_tab()
         if self.editor.review.row.quiz is not None and self.editor.review.step is PaperStep.GRADE:
-            self.tasks.start(self._count_unclear_marks(), key="unclear")
+            self.tasks.start(self._count_progress(), key="progress")
 
-    async def _count_unclear_marks(self) -> None:
-        progress = await asyncio.to_thread(count_progress, await self._scorer.load())
-        self._unclear_count = progress.unclear
+    async def _count_progress(self) -> None:
+        self._progress = await asyncio.to_thread(count_progress, await self._scorer.load())
         self._show_step()
 
     def on_changes(self, changes: ChangeSet) -> None:
@@ -255,6 +253,10 @@ class ScriptsPage(Page):
             restyle(control, kind="primary" if control is primary else "")
         if step in _NEXT_LABELS:
             relabel(self._next, _(_NEXT_LABELS[step]))
+        elif step is PaperStep.GRADE:
+            relabel(
+                self._next, _("Check unclear marks") if self._progress.unclear else _("Grade by question")
+            )
         self._next.setVisible(primary is self._next)
 
     def _show_stages(self, current: int) -> None:
@@ -272,7 +274,7 @@ class ScriptsPage(Page):
             PaperStep.PRINT: self._print,
             PaperStep.IMPORT: self._import,
             PaperStep.CONFIRM: self._confirm,
-            PaperStep.GRADE: self._next if self._unclear_count else self._grade,
+            PaperStep.GRADE: self._next if self._progress.unclear or self._progress.ungraded else self._grade,
         }.get(step, self._next)
 
     def _describe_step(self, step: PaperStep) -> str:
@@ -315,7 +317,8 @@ class ScriptsPage(Page):
     def _take_next_step(self) -> None:
         review = self.editor.review
         if review.step is PaperStep.GRADE:
-            self.context.navigate(Route("unclear_marks", self._route.key, _("Unclear marks")))
+            queue = "unclear_marks" if self._progress.unclear else "written_answers"
+            self.context.navigate(Route(queue, self._route.key, self._route.title))
         elif self._reveal.isVisible():
             self._reveal.setFocus()
         elif review.step is PaperStep.SPLIT:

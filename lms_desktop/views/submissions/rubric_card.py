@@ -153,6 +153,8 @@ class RegradeRequestDialog(Dialog):
         self._text = text_edit("regrade_request.text", _("Reason"), "", 120)
         hint = _("Say what you think was missed. Your grade can go up or down.")
         self.add(form_field(caption, self._subject), form_field(_("Reason"), self._text, hint))
+        if selected is not None:
+            self._text.setFocus()
         self.on_submit = self._send
         key = str(grade.row.assignment) if selected is None else f"{grade.row.assignment}.{selected.question}"
         FormAutosave(self, context, key)

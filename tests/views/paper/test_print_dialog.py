@@ -70,13 +70,17 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
         omar.wait_for_text("Not stored.")
     assert not (tmp_path / "copies.pdf").exists()
 
-    assert "Answer key" not in text_of(save(omar, tmp_path / "copies.pdf"))
+    copies = text_of(save(omar, tmp_path / "copies.pdf"))
+    assert ("Use a pencil." in copies, "Answer key" in copies) == (True, False)
     omar.find("print_test.document").setCurrentIndex(1)
     omar.settle()
     assert "Answer key" in text_of(save(omar, tmp_path / "key.pdf"))
     (run,) = stored_runs(omar)
     assert run.students == (*students, SPARE, SPARE)
     omar.press("print_test.cancel")
+    omar.page.tabs.setCurrentIndex(Tab.RESULTS)
+    omar.settle()
+    assert omar.find("coursework.scripts").property("kind") == "primary"
 
     manage(omar, "unpublish")
     assert "only if you publish the same questions" in omar.visible_text(omar.dialog("bulk_dialog"))

@@ -1,20 +1,29 @@
 """What a student sees of a returned test on paper, in real windows."""
 
+import dataclasses
 from pathlib import Path
 
 import pypdf
 from msgspec.structs import replace
 
+from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
+from lms_desktop.assessment.paper.responses import AnswerOrigin, AnswerState
+from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.courses import course
 from lms_desktop.client.grading.grades import preview_release
+from lms_desktop.client.grading.own_answers import OwnAnswer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import load_inbox
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.records import release_with_grades
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
+from lms_desktop.views.quizzes.attempts.paper_answers import answer_card
+from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.common import ScrollPage
 from tests.e2e.lab import sign_in
+from tests.support.quiz_items import ITEMS
 from tests.support.returned_scripts import (
     COMMENT,
     add_paper_assignment,
@@ -44,6 +53,7 @@ def test_a_script_is_announced_shown_saved_and_corrected(open_app, tmp_path: Pat
     student = mia.window.session.person.number
     home = create_class(omar, student)
     work = omar.run(add_paper_assignment(staff, home))
+    assert inbox(mia) == ["New test on paper: “Map test”"]
     scope = {"course": home, "assignment": work}
     omar.run(set_absent(staff, **scope, student=student, is_absent=True))
     before = shown(mia, Route("assignment", work))
@@ -89,17 +99,28 @@ def test_a_student_finds_a_misread_answer_and_contests_it(open_app) -> None:
     mia.wait_for_text("Read as: B (checked by your instructor)")
     assert "Attempt" not in mia.visible_text(mia.page)
     mia.press("quiz_review.regrade.2")
+    assert mia.dialog("regrade_request").focusWidget() is mia.find("regrade_request.text")
     mia.type("regrade_request.text", "I marked A.")
     mia.press("regrade_request.ok")
     mia.wait_until_closed("regrade_request")
+    scroll = mia.page.findChild(ScrollPage).verticalScrollBar()
+    scroll.setValue(scroll.maximum())
     mia.press("quiz_review.place.4")
     canvas = mia.page.script.file.reader.view
     mia.wait_until(lambda: canvas.highlights)
     assert list(canvas.highlights) == [(50, 260, 300, 50)]
     assert canvas.viewport().rect().contains(canvas.viewport_highlights()[0].toRect())
+    mia.window.shell.go_back()
+    last = mia.find("quiz_review.place.4")
+    mia.wait_until(lambda: not last.visibleRegion().isEmpty())
+    assert mia.find("quiz_review.place.1").visibleRegion().isEmpty()
 
     omar.window.shell.navigate(Route("grading", quiz.assignment, "", student))
     omar.wait_for_text("Question 2 (Sound travels in a vacuum.): I marked A.")
+    omar.settle()
+    first = omar.find("grading.crop.1")
+    omar.wait_until(lambda: first.visibleRegion().isEmpty())
+    assert not omar.find("grading.crop.2").visibleRegion().isEmpty()
     preview = omar.run(preview_release(omar.window.session, assignment=quiz.assignment))
     ReleaseDialog(omar.page, omar.page.context, preview, set(), lambda: None).open()
     omar.wait_for_text("Students can request a regrade for 7 days.")
@@ -110,6 +131,17 @@ def test_a_student_finds_a_misread_answer_and_contests_it(open_app) -> None:
     omar.press("regrades.ok")
     mia.window.shell.navigate(Route("assignment", quiz.assignment))
     mia.wait_for_text("Regrade requests are closed")
+
+
+def test_a_question_says_where_its_picture_is(open_app) -> None:
+    item = replace(ITEMS["single_choice"], text="Which is it? ![](5c1e.png)")
+    prompt = item.prompt()
+    scored = score_response(item, prompt, Response(0), ResponseMark(), is_withdrawn=False)
+    scored = dataclasses.replace(scored, origin=AnswerOrigin((AnswerState.READ,), ()))
+    card = answer_card(OwnAnswer(1, scored, None))
+    text = card.findChild(ItemText, "quiz_review.1.text")
+    open_app("A").wait_until(lambda: "[Picture on the printed test]" in text.toPlainText())
+    assert "5c1e" not in text.toPlainText()
 
 
 def test_a_script_that_awaits_new_keys_is_reported_and_then_shown(open_app) -> None:

@@ -294,6 +294,19 @@ def test_every_problem_of_a_printed_pile_has_a_remedy(sorter: Sorter) -> None:
     assert sorter.pile().students[mia].is_confirmed
 
 
+def test_an_unknown_page_is_shown_whole_with_the_owner_of_the_page_before(sorter: Sorter) -> None:
+    actor = sorter.actor
+    sorter.print_copies()
+    sorter.open()
+    sorter.scan(read_as(1, 1), read_as(2, 1), None)
+    review = actor.page.review
+    actor.page.tabs.setCurrentWidget(review)
+    review.table.select(actor.page.editor.review.issues_of(PileIssueKind.UNKNOWN)[0].identity)
+    actor.wait_for_text(f"The page before it in the file belongs to {sorter.room.students[1].person.name}.")
+    canvas = review.right.canvas
+    actor.wait_until(lambda: canvas.height() and canvas.visibleRegion().boundingRect() == canvas.rect())
+
+
 def test_the_remaining_students_are_marked_absent_together(sorter: Sorter) -> None:
     sorter.print_copies()
     sorter.scan(read_as(1, 1), read_as(1, 2))
@@ -404,7 +417,7 @@ def test_only_pages_in_view_load_and_a_stalled_download_blocks_nothing(
 def test_a_quiz_leads_from_printing_to_its_unclear_marks(sorter: Sorter) -> None:
     actor = sorter.actor
     room = sorter.room
-    quiz = actor.run(publish_on_paper(room.instructor, room.course, sample_quiz("single_choice")))
+    quiz = actor.run(publish_on_paper(room.instructor, room.course, sample_quiz("single_choice", "essay")))
     room.assignment = quiz.assignment
     sorter.open()
     assert sorter.primary() == "Print ..."
@@ -417,6 +430,12 @@ def test_a_quiz_leads_from_printing_to_its_unclear_marks(sorter: Sorter) -> None
     assert sorter.primary() == "Check unclear marks"
     actor.press("scripts.next")
     assert actor.page.objectName() == "page.unclear_marks"
+
+    actor.run(scan_script(room.instructor, quiz, sorter.students[0], marked))
+    sorter.open()
+    assert sorter.primary() == "Grade by question"
+    actor.press("scripts.next")
+    assert actor.page.objectName() == "page.written_answers"
 
 
 def test_hidden_names_are_shown_only_on_request(sorter: Sorter) -> None:

@@ -1,7 +1,9 @@
 """Checking unclear marks and grading written answers in real windows."""
 
+import csv
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from pathlib import Path
 from unittest.mock import patch
 
 import pytest
@@ -13,9 +15,11 @@ from PySide6.QtWidgets import QPushButton
 from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.paper.readings import PageProblem, PageReading
 from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.grading.grade_csv import export_grades
 from lms_desktop.client.grading.grades import GradingRow, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rubrics import set_names_hidden
+from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views.coursework.tabs import Tab
@@ -27,6 +31,7 @@ from tests.support.quiz_scripts import (
     UNITS_PER_PIXEL,
     decide,
     find_answer,
+    give_points,
     publish_on_paper,
     scan_script,
     store_script,
@@ -71,6 +76,14 @@ class Teacher:
     def open(self, name: str, student: int | None = None) -> None:
         self.actor.window.shell.navigate(Route(name, self.quiz.assignment, item=student))
         self.actor.settle()
+
+    @property
+    def primary(self) -> str:
+        """The object name of the page's one primary button."""
+        self.actor.settle()
+        buttons = self.actor.page.findChildren(QPushButton)
+        (primary,) = [each for each in buttons if each.isVisible() and each.property("kind") == "primary"]
+        return primary.objectName()
 
     def type(self, text: str) -> None:
         """Send keys to whatever has the focus, without waiting in between. A new line is Enter."""
@@ -171,6 +184,59 @@ def test_written_answers_are_graded_question_by_question(set_quiz: Callable[...,
     omar.press("grading.mark.1.earlier")
     teacher.type("\n2\n")
     assert teacher.drafts == [350, 200, None]
+
+
+def test_the_quiz_page_leads_from_printing_to_release_and_exports(
+    set_quiz: Callable[..., Teacher], tmp_path: Path
+) -> None:
+    teacher = set_quiz(CHOICE, "essay")
+    omar = teacher.actor
+    staff = omar.window.session
+    quiz = teacher.quiz
+    scanned, absent, _missing = (row.student for row in teacher.rows)
+    scorer = QuizScorer(staff, quiz.assignment)
+    teacher.open("coursework")
+    assert teacher.primary == "coursework.print"
+    teacher.scan(0, {}, [CHOICE])
+    assert teacher.primary == "monitor.unclear_marks"
+    omar.run(decide(scorer, scanned, CHOICE, "Mercury"))
+    assert teacher.primary == "monitor.written_answers"
+    omar.run(give_points(scorer, scanned, "essay", 150))
+    assert teacher.primary == "monitor.release"
+
+    omar.run(
+        set_absent(staff, course=quiz.course, assignment=quiz.assignment, student=absent, is_absent=True)
+    )
+    path = omar.run(export_grades(staff, assignment=quiz.assignment, path=tmp_path / "results.csv"))
+    lines = csv.DictReader(path.read_text("utf-8-sig").splitlines())
+    assert [(line["points"], line["possible"], line["status"]) for line in lines] == [
+        ("3.5", "4", "scanned"),
+        ("", "4", "absent"),
+        ("", "4", "no script"),
+    ]
+
+
+def test_a_grader_sees_all_of_a_tall_answer_and_the_extra_sheet(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz("essay")
+    omar = teacher.actor
+    omar.window.resize(1366, 768)
+    script = teacher.scan(0, {})
+    (page,) = script.pages
+    (area,) = page.printed.written
+    tall = replace(area, crop=replace(area.crop, height=HEIGHT // 2))
+    answer = replace(page, printed=replace(page.printed, written=(tall,)))
+    sheet = replace(page, id=page.id + 1, printed=None, quarter_turns=1)
+    continued = replace(script, pages=(sheet, answer))
+    omar.run(store_script(omar.window.session, teacher.quiz, teacher.rows[0].student, continued))
+    teacher.open("written_answers")
+    crop = omar.page.crop
+    omar.wait_until(lambda: crop.pictures)
+    omar.settle()
+    assert omar.page.scroll_area.verticalScrollBar().maximum() == 0
+    assert "This script has 1 extra page." in omar.visible_text()
+    omar.press("written.whole_page")
+    omar.wait_until(lambda: crop.pictures)
+    assert [picture.width() > picture.height() for picture in crop.pictures] == [False, True]
 
 
 def test_a_misread_is_corrected_from_the_students_answers(set_quiz: Callable[..., Teacher]) -> None:

@@ -1,12 +1,25 @@
 """The card on which a student reviews one question of a quiz on paper."""
 
+from html import escape
+
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.grading.own_answers import OwnAnswer
+from lms_desktop.documents.preview.content import AttachedImage, Embed
 from lms_desktop.i18n import _
 from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.widgets.common import Banner, Card, hbox, label
+
+
+class _PrintedText(ItemText):
+    """Results have no copy of the question's pictures, so this says where they are."""
+
+    def _embed_html(self, embed: Embed) -> str:
+        if not isinstance(embed, AttachedImage):
+            return super()._embed_html(embed)
+        note = " – ".join(filter(None, (_("Picture on the printed test"), embed.description)))
+        return f'<i class="comment">[{escape(note)}]</i>'
 
 
 def answer_card(answer: OwnAnswer, *actions: QPushButton) -> Card:
@@ -14,9 +27,9 @@ def answer_card(answer: OwnAnswer, *actions: QPushButton) -> Card:
     name = f"quiz_review.{answer.number}"
     result = answer.scored.result
     options = "".join(captioned(letter, text) for letter, text in answer.options)
-    card = Card(label(answer.heading, "strong"), ItemText(f"{name}.text", answer.text), gap=8)
+    card = Card(label(answer.heading, "strong"), _PrintedText(f"{name}.text", answer.text), gap=8)
     if options:
-        card.body.addWidget(ItemText(f"{name}.options", options))
+        card.body.addWidget(_PrintedText(f"{name}.options", options))
     for reading in answer.readings:
         card.body.addWidget(label(reading, "strong", wrap=True, selectable=True))
     card.body.addWidget(Banner(*answer.verdict))

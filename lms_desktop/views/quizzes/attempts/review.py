@@ -2,10 +2,12 @@
 
 import asyncio
 import hashlib
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from PySide6.QtWidgets import QPushButton
+from PySide6.QtCore import QPoint
+from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.assessment.attempt_scores import ScoredResponse, attempt_total
 from lms_desktop.assessment.prompts import ResponseFile
@@ -34,6 +36,7 @@ from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_view import FileView
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, button, clear_layout, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
 
 def numbered(responses: Sequence[ScoredResponse]) -> Iterator[tuple[int, ScoredResponse]]:
@@ -102,7 +105,7 @@ def _preview_upload(page: Page, submission: SubmissionRow | None, file: Response
     dialog.tasks.start(load(), key="open", on_error=dialog.show_error)
 
 
-class QuizReviewPage(Page):
+class QuizReviewPage(ViewStateMixin, Page):
     """A student's counted attempt or script, once its grade is released, or their latest practice attempt."""
 
     reload_on = Changes.GRADES | Changes.ASSIGNMENTS
@@ -115,7 +118,23 @@ class QuizReviewPage(Page):
         self._title = label("", "title", wrap=True)
         self._summary = label("", "muted", wrap=True)
         self._cards = vbox(gap=12)
-        self.set_content(ScrollPage(vbox(self._title, self._summary, gap=2), self._cards, None, width=860))
+        self._scroll = ScrollPage(vbox(self._title, self._summary, gap=2), self._cards, None, width=860)
+        self.set_content(self._scroll)
+
+    def view_state(self) -> int | None:
+        """Return the index of the first question that starts in view, or None at the top of the page."""
+        top = self._scroll.verticalScrollBar().value()
+        cards = self._list_cards() if top else []
+        tops = [card.mapTo(self._scroll.widget(), QPoint()).y() for card in cards]
+        return min(bisect_left(tops, top), len(tops) - 1) if tops else None
+
+    def _list_cards(self) -> list[QWidget]:
+        return [self._cards.itemAt(index).widget() for index in range(self._cards.count())]
+
+    def _restore_place(self) -> None:
+        index = pop_view_state(self)
+        if index is not None and index < self._cards.count():
+            self._scroll.anchor_to(self._list_cards()[index])
 
     async def load(self) -> None:
         quiz = await load_quiz(self.session, self._assignment)
@@ -151,6 +170,7 @@ class QuizReviewPage(Page):
             self._cards.addWidget(card)
             await asyncio.sleep(0)  # a long quiz must not freeze the window
         self._shown = attempt, content
+        self._restore_place()
 
     async def _load_on_paper(self, quiz: QuizRow) -> None:
         details = await load_assignment_details(self.session, assignment=quiz.assignment)
@@ -171,6 +191,7 @@ class QuizReviewPage(Page):
             self._cards.addWidget(answer_card(answer, *self._actions(quiz, answer, contestable, questions)))
             await asyncio.sleep(0)
         self._shown_on_paper = answers, contestable
+        self._restore_place()
 
     def _actions(
         self,

@@ -17,7 +17,13 @@ from lms_desktop.client.grading.rubrics import are_names_hidden, hide_names
 from lms_desktop.client.grading.script_questions import ScriptQuestion, list_script_questions
 from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.views.quizzes.monitor.crops import WHOLE_PAGE, CropView, page_images, scanned_pages
+from lms_desktop.views.quizzes.monitor.crops import (
+    WHOLE_PAGE,
+    CropView,
+    extra_pages,
+    page_images,
+    scanned_pages,
+)
 from lms_desktop.views.quizzes.monitor.quiz_answers import BackgroundScoring
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import (
@@ -82,6 +88,7 @@ class CropQueuePage(Page, Generic[V]):
         self._images = page_images(self)
         self.crop = CropView(f"{name}.crop", self._images, max_zoom=MAX_ZOOM)
         self.scroll_area = ScrollPage(None, self.crop, None, padding=0)
+        self.crop.fit_into(self.scroll_area.viewport())
         self.scroll_area.verticalScrollBar().rangeChanged.connect(lambda *_range: self._scroll_to_answer())
         self.student = ElidedLabel("", "section")
         self.remaining = label("", "muted")
@@ -215,9 +222,12 @@ class CropQueuePage(Page, Generic[V]):
     def _show_pictures(self) -> None:
         if crop := self.current:
             context = 0 if self._hides_names else CONTEXT  # It could reach the name at the top of the page.
+            script = crop.question.script
+            extras = []
             if self._whole.isChecked():
                 context = WHOLE_PAGE
-            self.crop.show_regions(crop.question.script, crop.regions, context=context)
+                extras = extra_pages(script) if crop.question.is_graded_by_hand else []
+            self.crop.show_regions(script, crop.regions, context=context, extras=extras)
             self._scroll_to_answer()
 
     def _scroll_to_answer(self) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from functools import reduce
 from typing import Final
 
-from PySide6.QtCore import QMargins, QRect, QRectF, QSize, Qt
+from PySide6.QtCore import QEvent, QMargins, QObject, QRect, QRectF, QSize, Qt
 from PySide6.QtGui import QColor, QImage, QPainter, QPaintEvent, QPen, QTransform
 from PySide6.QtWidgets import QSizePolicy, QWidget
 
@@ -22,6 +22,8 @@ CACHED_PAGES: Final = 10  # about 6.5 MB each
 GAP: Final = 8
 MESSAGE_HEIGHT: Final = 60
 OUTLINE_WIDTH: Final = 3
+MIN_ZOOM: Final = 0.4  # At 150 dpi, a bubble is then 11 pixels wide.
+MAX_EXTRA_PAGES: Final = 8
 WHOLE_PAGE: Final = MAX_PAGE_SIDE
 """A `context` that covers any page."""
 
@@ -35,6 +37,14 @@ def scanned_pages(script: Script, regions: Sequence[PageRegion]) -> list[ScriptP
     """Return the pages that the regions are on, in the script's order."""
     wanted = {region.page for region in regions}
     return [page for page in script.pages if page.id in wanted]
+
+
+def extra_pages(script: Script) -> list[ScriptPage]:
+    """Return the first pages on which any answer may continue: extra sheets, and printed extra room."""
+    pages = [
+        page for page in script.pages if not (page.printed and (page.printed.bubbles or page.printed.written))
+    ]
+    return pages[:MAX_EXTRA_PAGES]
 
 
 class CropView(QWidget):
@@ -51,6 +61,8 @@ class CropView(QWidget):
         self._max_zoom = max_zoom
         self._regions: Sequence[PageRegion] = ()
         self._pages: list[ScriptPage] = []
+        self._extras: Sequence[ScriptPage] = ()
+        self._viewport: QWidget | None = None
         self._context = 0
         self._answer_top = 0  # in pixels of the first picture
         self._by_page: dict[int, list[QImage]] = {}
@@ -59,14 +71,33 @@ class CropView(QWidget):
         self.setSizePolicy(policy)
         images.loaded.connect(self._collect)
 
-    def show_regions(self, script: Script, regions: Sequence[PageRegion], *, context: int = 0) -> None:
+    def fit_into(self, viewport: QWidget) -> None:
+        """Shrink tall regions to the height of a scroll area's viewport, so that no mark is overlooked."""
+        self._viewport = viewport
+        viewport.installEventFilter(self)
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        if event.type() == QEvent.Type.Resize:
+            self.updateGeometry()
+        return False
+
+    def show_regions(
+        self,
+        script: Script,
+        regions: Sequence[PageRegion],
+        *,
+        context: int = 0,
+        extras: Sequence[ScriptPage] = (),
+    ) -> None:
         """Replace the contents at once, so that no answer is ever shown under another student's name.
 
         Args:
             context: How many pixels of the scan to show around the regions, which are then outlined.
+            extras: Pages without regions, to show whole below them.
         """
         self._regions = regions
-        self._pages = scanned_pages(script, regions)
+        self._pages = [*scanned_pages(script, regions), *extras]
+        self._extras = extras
         self._context = context
         self._answer_top = 0
         self._by_page = {}
@@ -108,8 +139,10 @@ class CropView(QWidget):
 
     def _cut(self, page: ScriptPage, image: QImage) -> list[QImage]:
         """A scan that is not straightened is shown whole, because its regions are only approximate."""
+        if page in self._extras:
+            return [_turn(page, image)]
         if not page.reading.is_straightened:
-            whole = image.transformed(QTransform().rotate(90 * page.quarter_turns))
+            whole = _turn(page, image)
             if page is self._pages[0]:
                 self._answer_top = _to_pixels(self._boxes(page)[0], page, whole).top()
             return [whole]
@@ -126,7 +159,13 @@ class CropView(QWidget):
         return [outlined.copy(shown)]
 
     def _zoom(self, picture: QImage, width: int) -> float:
-        return min(width / max(picture.width(), 1), self._max_zoom)
+        zoom = min(width / max(picture.width(), 1), self._max_zoom)
+        is_cropped = self._context != WHOLE_PAGE and all(page.reading.is_straightened for page in self._pages)
+        if self._viewport is None or not is_cropped:
+            return zoom
+        pictures = self.pictures
+        room = self._viewport.height() - GAP * len(pictures)
+        return min(zoom, max(room / sum(each.height() for each in pictures), MIN_ZOOM))
 
     def _places(self, width: int) -> list[QRect]:
         places = []
@@ -144,15 +183,21 @@ class CropView(QWidget):
     def sizeHint(self) -> QSize:
         return QSize(0, MESSAGE_HEIGHT)
 
-    def paintEvent(self, _event: QPaintEvent) -> None:
+    def paintEvent(self, event: QPaintEvent) -> None:
         ratio = self.devicePixelRatioF()
         with QPainter(self) as painter:
             for picture, place in zip(self.pictures, self._places(self.width()), strict=True):
+                if not place.intersects(event.rect()):
+                    continue
                 # The painter's own bilinear scaling would drop thin pen strokes.
                 scaled = picture.scaled(place.size() * ratio, mode=Qt.TransformationMode.SmoothTransformation)
                 painter.drawImage(QRectF(place), scaled)
             if not self.pictures:
                 painter.drawText(self.rect(), Qt.TextFlag.TextWordWrap, self.message)
+
+
+def _turn(page: ScriptPage, image: QImage) -> QImage:
+    return image.transformed(QTransform().rotate(90 * page.quarter_turns))
 
 
 def _to_pixels(box: Box, page: ScriptPage, image: QImage) -> QRect:

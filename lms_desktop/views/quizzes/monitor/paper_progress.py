@@ -43,7 +43,11 @@ def describe_unscored(results: QuizResults) -> str:
 
 
 class ScriptQueueButtons(QWidget):
-    """Opens the unclear marks and the written answers."""
+    """Opens the unclear marks and the written answers.
+
+    Attributes:
+        unfinished: The buttons whose queues have work left, in the order in which it is done.
+    """
 
     def __init__(self, page: Page, area: str, assignment: int) -> None:
         super().__init__()
@@ -64,3 +68,4 @@ class ScriptQueueButtons(QWidget):
     def show_progress(self, progress: ScriptProgress) -> None:
         self._unclear.setEnabled(progress.unclear > 0)
         self._written.setEnabled(progress.written > 0)
+        self.unfinished = [self._unclear] * bool(progress.unclear) + [self._written] * bool(progress.ungraded)

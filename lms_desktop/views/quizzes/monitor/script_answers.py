@@ -36,8 +36,8 @@ class ScriptAnswersPane(AnswersPane):
         tools = hbox(self._queues, None, self.scoring.progress)
         self.setLayout(vbox(tools, self._scroll, self._notice, margins=(0, 8, 0, 0), stretch=1))
 
-    async def show_student(self, row: GradingRow) -> None:
-        """Show the answers in a student's script."""
+    async def show_student(self, row: GradingRow, item: int | None = None) -> None:
+        """Show the answers in a student's script, and scroll to the one with this `ItemPrompt.item`."""
         self._row = row
         self.clear_cards()
         self._notice.set_message("")
@@ -48,7 +48,10 @@ class ScriptAnswersPane(AnswersPane):
         notes = describe_scoring(questions[0].attempt) if questions else [_describe_absence(results, row)]
         self._notice.set_message("\n".join(notes), "warning")
         for question in questions:
-            self.cards.addWidget(self._card(results, question))
+            card = self._card(results, question)
+            self.cards.addWidget(card)
+            if question.answer.prompt.item == item:
+                self._scroll.anchor_to(card)
             await asyncio.sleep(0)  # a long quiz must not freeze the window
         self.restore_focus()
         self._queues.show_progress(await asyncio.to_thread(count_progress, results))

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from statistics import fmean, median
 
 from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading.grades import preview_release
@@ -71,6 +72,15 @@ class QuizResultTabs:
         self._polling: asyncio.Task[None] | None = None
         self._timer = QTimer(page, interval=POLL_MS)
         self._timer.timeout.connect(self._poll)
+
+    @property
+    def next_step(self) -> QPushButton | None:
+        """The button for what is left to do with the scripts of a quiz on paper, if anything."""
+        if self._queues is None:
+            return None
+        if self._queues.unfinished:
+            return self._queues.unfinished[0]
+        return self.release if self.release.isEnabled() else None
 
     async def load(self) -> None:
         results = await self._scoring.scorer.load()

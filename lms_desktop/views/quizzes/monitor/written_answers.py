@@ -13,7 +13,7 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import ItemPrompt
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
 from lms_desktop.client.grading.script_questions import ScriptQuestion
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.monitor.bubbles import describe_readings
 from lms_desktop.views.quizzes.monitor.crop_queue import CropQueuePage, QueuedCrop
@@ -107,6 +107,13 @@ class WrittenAnswersPage(CropQueuePage[ResponseMark]):
         if question.script.missing and answer.regions:
             text = _("This script lacks a page. The answer may have continued there.")
             self._notes.addWidget(Banner(text, "warning"))
+        if count := sum(page.printed is None for page in question.script.pages):
+            text = ngettext(
+                "This script has {n} extra page. Choose Whole page, and scroll down to read it.",
+                "This script has {n} extra pages. Choose Whole page, and scroll down to read them.",
+                count,
+            )
+            self._notes.addWidget(Banner(text.format(n=count), "warning"))
 
     def show_progress(self) -> None:
         titles = {_item(crop): self.results.key.items[_item(crop)].title for crop in self.crops}
