@@ -23,6 +23,8 @@ MAX_PDF_BYTES: Final = 100_000_000
 """Of the teacher's own PDF."""
 
 PageSize = Literal["A4", "Letter"]
+A4: Final[PageSize] = "A4"
+LETTER: Final[PageSize] = "Letter"
 PrintProgress = Callable[[int, int], None]
 """Called on the event loop with the number of steps that are done, and their total."""
 

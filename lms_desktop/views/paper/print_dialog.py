@@ -21,7 +21,7 @@ from lms_desktop.client.coursework.printing import (
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.files.printouts import safe_file_name, write_file
 from lms_desktop.client.paper.print_runs import load_print_runs
-from lms_desktop.documents.paper.printing import MAX_PDF_BYTES, PageSize, PrintOptions
+from lms_desktop.documents.paper.printing import A4, LETTER, MAX_PDF_BYTES, PageSize, PrintOptions
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.paper.print_runs_dialog import PrintRunsDialog
 from lms_desktop.views.screen.page import PageContext
@@ -58,7 +58,7 @@ def default_page_size(zone: str, locale: QLocale) -> PageSize:
     territory = QTimeZone(zone.encode()).territory()
     if territory == QLocale.Country.AnyCountry:
         territory = locale.territory()
-    return "Letter" if QLocale.territoryToCode(territory) in _LETTER_TERRITORIES else "A4"
+    return LETTER if QLocale.territoryToCode(territory) in _LETTER_TERRITORIES else A4
 
 
 class _PrintDocument(NamedTuple):
@@ -194,7 +194,7 @@ class PrintTestDialog(Dialog):
         def load(path: Path) -> None:
             self.tasks.start(self._load_pdf(path), key="load", on_error=self.show_error)
 
-        choose_file(self, _("Choose the test"), "PDF (*.pdf)", load)
+        choose_file(self, _("Choose the test"), _("PDF documents (*.pdf)"), load)
 
     async def _load_pdf(self, path: Path) -> None:
         self._pdf = await asyncio.to_thread(read_limited, path, MAX_PDF_BYTES)
