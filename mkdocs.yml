@@ -26,6 +26,7 @@ nav:
       - guides/writing-quizzes.md
       - guides/running-quizzes.md
       - guides/paper-tests.md
+      - guides/paper-commands.md
       - guides/administrator.md
       - guides/home-access.md
       - guides/install-debian.md
