@@ -57,7 +57,7 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import encrypted_size
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.tutor_messages import TutorQuestion
-from lms_desktop.wire import decode, encode
+from lms_desktop.wire import WireError, decode, encode
 
 COMMANDS: Final = frozenset(
     command.KIND
@@ -379,14 +379,14 @@ class StudentRequests:
     # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
 
     async def _get_own_command(self, request: local.GetCommand) -> bytes | None:
-        """Every log entry but the student's own exchanges, messages and posts looks like an erased one."""
+        """Every log entry but the student's own texts, such as messages, looks like an erased one."""
         require(self._download_bytes.take(0), Refusal.QUOTA)
         raw = await self._call(request)
         if raw is None:
             return None
         self._download_bytes.charge(len(raw))
         envelope = Envelope.parse(raw)
-        return raw if envelope.author == self.student and envelope.kind in _READABLE_KINDS else None
+        return raw if envelope.author == self.student and _is_readable(envelope) else None
 
     async def _tutor_state(self, request: local.GetTutorState) -> local.TutorState:
         await self._require_visible(get_course, request.course, self.student)
@@ -418,3 +418,11 @@ class StudentRequests:
     async def _check_safety(self, request: local.CheckSafety) -> bool:
         require(self._safety_checks.take(), Refusal.BUSY)
         return await self._call(request, Bulkhead.TUTOR)
+
+
+def _is_readable(envelope: Envelope) -> bool:
+    """Of a student's records only regrade requests are, because others may have to stay at school."""
+    if envelope.kind == OwnRecordSave.KIND:
+        with contextlib.suppress(WireError):
+            return decode(OwnRecordSave, envelope.body).type == RegradeRequest.TYPE
+    return envelope.kind in _READABLE_KINDS

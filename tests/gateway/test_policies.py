@@ -15,6 +15,8 @@ from msgspec import inspect as types
 import lms_desktop.node.node  # noqa: F401 (defines every request)
 from lms_desktop.assessment.paper.layout import PrintLayout
 from lms_desktop.client.audit.erasure import erase
+from lms_desktop.client.audit.rejected_text import load_rejected_texts
+from lms_desktop.client.audit.rejections import list_own_rejections
 from lms_desktop.client.courses import announcements, course, drafts, images
 from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.courses.materials import add_section
@@ -22,7 +24,7 @@ from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_published_plan
 from lms_desktop.client.discussions.moderation import set_hidden
 from lms_desktop.client.discussions.topics import report_post, write_post
-from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
@@ -68,6 +70,7 @@ from lms_desktop.school.paper.print_runs import PrintRun
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.people.people import get_person_keys
 from lms_desktop.school.queries import QUERIES
+from lms_desktop.school.quizzes.practice_results import PracticeResults
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, QuizAnswerKey, QuizReview
 from lms_desktop.school.records import RECORD_TYPES, RecordAddress, list_records
 from lms_desktop.school.rules import COMMAND_SPECS
@@ -552,7 +555,7 @@ def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, 
     asyncio.run(scenario())
 
 
-def test_a_student_reads_only_their_own_exchanges_from_the_log(classroom: Classroom, tmp_path: Path) -> None:
+def test_a_student_reads_only_their_own_texts_from_the_log(classroom: Classroom, tmp_path: Path) -> None:
     async def ask(student: Session) -> ExchangeRow:
         conversation = tutor.new_conversation_id()
         async for _ in tutor.ask(student, course=classroom.course, conversation=conversation, text="Why?"):
@@ -566,12 +569,20 @@ def test_a_student_reads_only_their_own_exchanges_from_the_log(classroom: Classr
         await ask(classmate)
         await threads.ask_instructor(classmate, course=classroom.course, text=SECRET)
         await submit_file(student, classroom.assignment, write_work(tmp_path, "work"))
+        await save_record(
+            student, PracticeResults(()), course=classroom.course, student=student.person.number
+        )
+        with pytest.raises(CommandRejectedError):
+            await request_regrade(
+                student, course=classroom.course, assignment=classroom.assignment, text="Why?"
+            )
         async with open_home(classroom) as home:
             phone = await home.pair(student)
+            (rejection,) = await list_own_rejections(phone)
             log = range((await student.status()).applied + 2)
-            assert [index for index in log if await phone.link.call(local.GetCommand(index))] == [
-                own.position
-            ]
+            readable = [index for index in log if await phone.link.call(local.GetCommand(index))]
+            assert readable == [own.position, rejection.position]
+            assert [each.text for each in await load_rejected_texts(phone, [rejection])] == ["Why?"]
             assert own.ciphertext == b""
             assert (await load_conversation(phone, conversation=own.conversation)).first_question == "Why?"
 

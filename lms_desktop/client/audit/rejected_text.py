@@ -1,4 +1,4 @@
-"""Gives authors back the text of their messages and posts that were rejected. It is read from the log."""
+"""Gives authors back the text of their rejected messages, posts and regrade requests, from the log."""
 
 import asyncio
 from collections.abc import Sequence
@@ -13,8 +13,10 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetCommand
 from lms_desktop.school.audit.rejections import RejectionRow
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostContent, TopicPostEdit
+from lms_desktop.school.grading.regrade_requests import RegradeReply, RegradeRequest
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.records import OwnRecordSave, RecordSave, record_label
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.item_encryption import decrypt_item, unwrap_item_key
 from lms_desktop.wire import InvalidDataError, decode
@@ -29,6 +31,10 @@ _PLAINTEXT_TYPES: Final[dict[type[TextCommand], type[QuestionContent | TopicPost
     TopicPostEdit: TopicPostContent,
 }
 _COMMANDS: Final = {command.KIND: command for command in _PLAINTEXT_TYPES}
+_RECORDS: Final[dict[str, type[RegradeRequest | RegradeReply]]] = {
+    RegradeRequest.TYPE: RegradeRequest,
+    RegradeReply.TYPE: RegradeReply,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +46,9 @@ class RejectedText:
 
 
 def has_text(row: RejectionRow) -> bool:
-    """Return whether a rejected command is a message or a post that no erasure has overtaken."""
-    return row.kind in _COMMANDS and row.code != Outcome.WRITTEN_BEFORE_ERASURE
+    """Return whether a rejected command has a text to give back that no erasure has overtaken."""
+    is_text = row.kind in _COMMANDS or row.record_type in _RECORDS
+    return is_text and row.code != Outcome.WRITTEN_BEFORE_ERASURE
 
 
 async def load_rejected_texts(session: Session, rows: Sequence[RejectionRow]) -> list[RejectedText]:
@@ -56,6 +63,8 @@ async def load_rejected_texts(session: Session, rows: Sequence[RejectionRow]) ->
 
 
 def _describe_readers(rows: Sequence[RejectionRow]) -> str:
+    if rows[0].record_type:
+        return record_label(rows[0].record_type)
     if rows[0].kind in (TopicPost.KIND, TopicPostEdit.KIND):
         return _("Your post")
     names = sorted({row.recipient_name for row in rows if row.recipient_name})
@@ -63,7 +72,7 @@ def _describe_readers(rows: Sequence[RejectionRow]) -> str:
 
 
 async def load_logged_text(session: Session, course: int, position: int) -> str:
-    """Return the text of the user's message or post at a log index, or "" if it cannot be read at present."""
+    """Return the text of the user's command at a log index, or "" if it cannot be read at present."""
     raw = None
     with suppress(NodeRequestError):  # A guest has to download an entry from before its snapshot.
         raw = await session.link.call(GetCommand(position))
@@ -71,14 +80,20 @@ async def load_logged_text(session: Session, course: int, position: int) -> str:
 
 
 async def decrypt_own_text(session: Session, course: int, envelope: Envelope) -> str:
-    """Return the text of a message or post that the user signed, or "" if their keys cannot decrypt it.
+    """Return the text of a command that the user signed, or "" if their keys cannot decrypt it.
 
     Args:
         course: The course of its topic or new thread. A reply's course is that of its thread.
     """
     await session.wait_for_keys()
-    command = decode(_COMMANDS[envelope.kind], envelope.body)
-    kind = _PLAINTEXT_TYPES[type(command)]
+    command: TextCommand | RecordSave
+    kind: type[QuestionContent | TopicPostContent | RegradeRequest | RegradeReply]
+    if envelope.kind in (RecordSave.KIND, OwnRecordSave.KIND):
+        command = decode(RecordSave, envelope.body)
+        kind = _RECORDS[command.type]
+    else:
+        command = decode(_COMMANDS[envelope.kind], envelope.body)
+        kind = _PLAINTEXT_TYPES[type(command)]
     if isinstance(command, ThreadPost):
         threads = await session.query(get_thread, command.question)
         if not threads:

@@ -120,7 +120,8 @@ async def load_author_notices(session: Session) -> list[RejectionNotice]:
     groups: dict[tuple[object, ...], list[RejectionRow]] = {}
     for row in await list_own_rejections(session):
         if not (row.is_seen or row.is_resolved):
-            groups.setdefault((row.kind, row.code, row.course, row.assignment, row.title), []).append(row)
+            key = (row.kind, row.record_type, row.code, row.course, row.assignment, row.title)
+            groups.setdefault(key, []).append(row)
     return [_author_notice(group, session.zone) for group in list(groups.values())[:MAX_NOTICES]]
 
 

@@ -21,6 +21,7 @@ from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
 from lms_desktop.school.people.erasures import erasure_mark, schedule_erasure
 from lms_desktop.school.people.people import Role, get_person
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import RecordSave
 from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
     COMMAND_SPECS,
@@ -90,6 +91,7 @@ CREATE TABLE IF NOT EXISTS school_rejections (
     course INTEGER NOT NULL,
     assignment INTEGER NOT NULL,
     student INTEGER NOT NULL,
+    record_type TEXT NOT NULL,
     queued_at INTEGER,
     is_reported INTEGER NOT NULL,
     is_seen INTEGER NOT NULL DEFAULT 0,
@@ -156,6 +158,7 @@ def _insert_rejection(
         course=course,
         assignment=assignment,
         student=student,
+        record_type=command.type if isinstance(command, RecordSave) else "",
         queued_at=command.queued_at if isinstance(command, Submission | UnsentWorkReport) else None,
         is_reported=is_reported,
         **ctx.origin,
@@ -221,13 +224,14 @@ def is_kept_submission(db: Database, submission: int, manifest: bytes) -> bool:
 )
 def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandContext) -> RuleResult:
     sql = """
-        SELECT kind, code, course, assignment, position FROM school_rejections
+        SELECT kind, record_type, code, course, assignment, position FROM school_rejections
         WHERE rejection = ? AND author = ? AND is_reported"""
     rows = db.execute(sql, (command.rejection, ctx.author)).fetchall()  # An old key can repeat an ID.
     require(rows, Outcome.NOT_OWNER)
     sql = """
         UPDATE school_rejections SET is_seen = 1
-        WHERE author = ? AND (kind, code, course, assignment) = (?, ?, ?, ?) AND position <= ?"""
+        WHERE author = ? AND (kind, record_type, code, course, assignment) = (?, ?, ?, ?, ?)
+            AND position <= ?"""
     db.executemany(sql, [(ctx.author, *row) for row in rows])
     changes = Changes.PROGRESS
     if any(kind in (TopicPost.KIND, TopicPostEdit.KIND) for kind, *_rest in rows):  # Its topic shows it too.
@@ -317,6 +321,7 @@ class RejectionRow(Row):
         is_seen: Its author has cleared the notice.
         is_dismissed: Staff have declined the submission.
         is_resolved: Staff have accepted the submission, or one that the student made later counts.
+        record_type: The `RecordContent.TYPE` that it would have saved, or "".
     """
 
     rejection: int
@@ -336,6 +341,7 @@ class RejectionRow(Row):
     is_seen: bool
     is_dismissed: bool
     is_resolved: bool
+    record_type: str
 
 
 _IS_STUDENT_WORK = (

@@ -9,8 +9,10 @@ import pytest
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.courses import copy, staff
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.audit.rejected_text import load_rejected_texts
+from lms_desktop.client.audit.rejections import load_author_notices
+from lms_desktop.client.courses import copy, course, staff
+from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, regrade_requests, rubrics
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore
@@ -85,6 +87,28 @@ async def conversation(room: Classroom, reader: Session) -> list[str]:
     for thread in (await regrade_requests.load_regrades(reader, **key(room))).threads:
         texts += [thread.request.content.text, *(reply.content.text for reply in thread.replies)]
     return texts
+
+
+def test_a_rejected_regrade_request_or_reply_is_given_back(classroom: Classroom) -> None:
+    async def returned(author: Session) -> list[tuple[str, str]]:
+        (notice,) = await load_author_notices(author)
+        assert "You can copy its text" in notice.text
+        return [(each.heading, each.text) for each in await load_rejected_texts(author, notice.rows)]
+
+    async def scenario() -> None:
+        student = classroom.students[0]
+        await grade_everyone(classroom)
+        await request_and_reply(classroom)
+        (thread,) = (await regrade_requests.load_regrades(classroom.instructor, **key(classroom))).threads
+        await course.archive_course(classroom.instructor, course=classroom.course)
+        with pytest.raises(CommandRejectedError):
+            await regrade_requests.request_regrade(student, text="See the back.", **key(classroom))
+        with pytest.raises(CommandRejectedError):
+            await regrade_requests.reply_to_request(classroom.instructor, thread, "Page 3.")
+        assert await returned(student) == [("Regrade request", "See the back.")]
+        assert await returned(classroom.instructor) == [("Reply to a regrade request", "Page 3.")]
+
+    asyncio.run(scenario())
 
 
 @pytest.mark.parametrize("remove_rubric", [False, True])
