@@ -1,8 +1,12 @@
 """An import of scans that outlives the page that started it."""
 
 import asyncio
+import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Annotated
+
+from msgspec import Meta
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.paper.importing import ScanImportReport, ScanProgress, import_scans
@@ -11,8 +15,20 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.school.paper.placements import MAX_PILE_PAGES
 from lms_desktop.text.words import natural_key
+from lms_desktop.wire import Record
 
 _SYSTEM_FILES = frozenset({"thumbs.db", "desktop.ini"})
+
+
+class _UnfinishedImport(Record):
+    """Kept on this computer while an import runs. The paths are in the file system's encoding."""
+
+    paths: Annotated[tuple[bytes, ...], Meta(max_length=MAX_PILE_PAGES)]
+
+    @property
+    def is_only_copy(self) -> bool:
+        """See `client.local_autosaves`."""
+        return False
 
 
 class ScanImportJob:
@@ -41,6 +57,9 @@ class ScanImportJob:
         """Import the files. Any `UserFacingError` is kept in `error`."""
         try:
             self.files = await asyncio.to_thread(list_scan_files, self.paths)
+            unfinished = _UnfinishedImport(tuple(map(os.fsencode, self.paths[:MAX_PILE_PAGES])))
+            autosaves = session.local_autosaves
+            await autosaves.save(_autosave_name(assignment), unfinished)
             await import_scans(
                 session,
                 self.files,
@@ -51,6 +70,8 @@ class ScanImportJob:
                 should_stop=lambda: self.is_stopping,
             )
             self.is_complete = not self.report.is_stopped
+            if self.is_complete:
+                await autosaves.delete(_autosave_name(assignment))
         except UserFacingError as error:
             self.error = None if self.is_stopping else error
         finally:
@@ -69,6 +90,24 @@ class ScanImportJob:
     def _notify(self) -> None:
         if self.on_change is not None:
             self.on_change()
+
+
+async def take_unfinished_import(session: Session, assignment: int) -> ScanImportJob | None:
+    """Return the user's last import on this computer if it ended early, even in a crash, and forget it.
+
+    Call it only while no import of the assignment is running.
+    """
+    unfinished = await session.local_autosaves.load(_autosave_name(assignment), _UnfinishedImport)
+    if unfinished is None:
+        return None
+    await session.local_autosaves.delete(_autosave_name(assignment))
+    job = ScanImportJob([Path(os.fsdecode(path)) for path in unfinished.paths])
+    job.is_running = False
+    return job
+
+
+def _autosave_name(assignment: int) -> str:
+    return f"scan-import/{assignment}"
 
 
 def list_scan_files(paths: Sequence[Path]) -> list[Path]:

@@ -205,7 +205,10 @@ class SubmissionForm(QWidget):
             self._type.addItems([_("On paper"), _("Nothing (reading or an activity in class)")])
         self._files = FileRequirementFields(context, host.tasks, work.course, old)
         self._paper_note = label(
-            _("You collect the work, and can scan it to grade and return it. Nobody is missing or late."),
+            _(
+                "You collect the work, and can scan it to grade and return it. Nobody is missing or late. "
+                "Do not attach the test: students can open attachments."
+            ),
             "small",
             wrap=True,
         )

@@ -252,7 +252,7 @@ class CourseworkPage(Page):
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
         self._print.setVisible(can_print(self, work, course))
         self._scripts.setVisible(work.row is not None and work.row.content.is_on_paper)
-        has_workspaces = work.kind is ItemKind.ASSIGNMENT
+        has_workspaces = work.kind is ItemKind.ASSIGNMENT and not work.content.is_on_paper
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
         is_ungraded_topic = work.content.is_topic and work.content.grading is GradingType.UNGRADED
         self._grade.setVisible(work.row is not None and not (_is_practice(work) or is_ungraded_topic))

@@ -157,8 +157,8 @@ class GradingForm(QWidget):
         feedback_area = self._create_feedback_area()
         self._heading = hbox(self._name, gap=2, stretch=0)
         layout = vbox(
-            self._heading,
-            hbox(self._state, None, self._history, self.rubric_button),
+            hbox(self._heading, self._history, stretch=0),
+            hbox(self._state, None, self.rubric_button),
             self._rubric_area,
             hbox(self._points_field, self._completion_field, None),
             feedback_area,

@@ -26,7 +26,11 @@ class GradingMenu:
     """The grading page's More menu. `save_form` is called before any action that reads grades."""
 
     def __init__(
-        self, page: Page, save_form: Callable[[], None], open_comment_bank: Callable[[], None]
+        self,
+        page: Page,
+        save_form: Callable[[], None],
+        open_comment_bank: Callable[[], None],
+        open_pile: Callable[[], None],
     ) -> None:
         self._page = page
         self._save_form = save_form
@@ -39,7 +43,7 @@ class GradingMenu:
                 ("live", "people", _("&Live class view"), self.open_live_view),
                 ("download", "download", _("&Download all submissions ..."), self.download),
                 ("download_scripts", "download", _("&Download all scripts ..."), self.download),
-                ("scripts", "upload", _("&Scan or sort scripts"), self.open_pile),
+                ("scripts", "upload", _("&Scripts"), open_pile),
                 ("return", "upload", _("&Return annotated files ..."), self.return_files),
                 ("save_csv", "table", _("&Export grades ..."), self.export_csv),
                 ("import_csv", "table", _("&Import grades ..."), self.import_csv),
@@ -81,12 +85,6 @@ class GradingMenu:
         if self.grading_list is not None:
             row = self.grading_list.row
             self._page.context.navigate(Route("live", row.assignment, row.content.title))
-
-    def open_pile(self) -> None:
-        """Go to the screen on which scans are imported, sorted and confirmed."""
-        if self.grading_list is not None:
-            row = self.grading_list.row
-            self._page.context.navigate(Route("scripts", row.assignment, row.content.title))
 
     def view_assignment(self) -> None:
         """Show the instructions, attachments and rubric as students see them."""

@@ -136,7 +136,7 @@ class GradingPage(Page):
             accessible_name=_("Next ungraded"),
             on_click=self.next_ungraded,
         )
-        self.menu = GradingMenu(self, self._save_form, self.open_comment_bank)
+        self.menu = GradingMenu(self, self._save_form, self.open_comment_bank, self._open_pile)
         self.menu.release_action.triggered.connect(self._release_current)
         self.menu.message_action.triggered.connect(self._message_current)
         self.list = create_student_list(grading_badge, student_link(context, self._student_of))
@@ -203,7 +203,7 @@ class GradingPage(Page):
         self.posts: StudentPostsPane | None = None
         self._paper_tabs: QTabWidget | None = None  # A quiz on paper has both answers and a script.
         self._scripts = ScriptOpener(self, self.annotated)
-        self._script_notices = ScriptNotices(self._keep_grade_for_script, self.menu.open_pile)
+        self._script_notices = ScriptNotices(self._keep_grade_for_script, self._open_pile)
         self._files_pane = wrap_layout(
             vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
         )
@@ -349,6 +349,13 @@ class GradingPage(Page):
             self._show_version(_default_version(self._row))
         self._update_student_button()
         self.autosaver.on_grading_list_loaded(grading_list.rows, is_stale=is_stale)
+
+    def _open_pile(self) -> None:
+        """Go to the selected student's pages on the Scripts page."""
+        if self.menu.grading_list is not None:
+            row = self.menu.grading_list.row
+            student = self._row.student if self._row else None
+            self.context.navigate(Route("scripts", row.assignment, row.content.title, student))
 
     def _update_current_student(self, grading_list: api.GradingList) -> None:
         """Apply changes to the selected student without overwriting edits in progress."""

@@ -112,6 +112,8 @@ class ImportTab(QWidget):
             self.table.set_rows(files[-MAX_FILES_WHILE_RUNNING:])
         else:
             self.table.set_rows(sorted(files, key=lambda file: not (file.error or file.unreadable)))
+            if (job.report.failed or job.report.unreadable) and self.table.selected_row() is None:
+                self.table.selectRow(0)  # Its remedy is then shown in full.
         self.table.viewport().update()
 
     def _choose_one(self, path: Path) -> None:
@@ -139,6 +141,8 @@ def describe_import(job: ScanImportJob) -> str:
             file=job.progress.file_index + 1,
             files=len(job.files),
         )
+    if not (job.is_complete or report.files):
+        return _("The import stopped early.")
     sentences = [] if job.is_complete else [_("The import stopped early.")]
     sentences.append(
         ngettext("{n} page imported.", "{n} pages imported.", report.added).format(n=report.added)
@@ -181,6 +185,8 @@ def _format_unreadable(pages: Sequence[int]) -> str:
 def _advise(job: ScanImportJob) -> str:
     if job.error is not None:
         return describe_error(job.error).full_text
+    if not (job.is_running or job.is_complete):
+        return _("Some scans were not imported. Choose Continue: no page is added twice.")
     if job.report.bilevel:
         return _(
             "Some pages were scanned in black and white, which can lose light pencil. If you can, scan them "

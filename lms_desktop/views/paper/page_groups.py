@@ -17,7 +17,7 @@ from lms_desktop.views.paper.images import ScanImages
 
 _PROBLEM_CAPTIONS = {
     PageProblem.BLANK: N_("Blank"),
-    PageProblem.OTHER_TEST: N_("Other test"),
+    PageProblem.OTHER_TEST: N_("Another test"),
 }
 
 
@@ -97,7 +97,7 @@ def group_pages(review: PileReview) -> list[PageGroup]:
         (_("Unknown pages"), review.stray_pages),
     ):
         if pages:
-            groups.append(PageGroup(title, _("Not assigned"), "warning", _tiles(pages, review)))
+            groups.append(PageGroup(title, _("No student"), "warning", _tiles(pages, review)))
     names = student_names(review)
     for student in review.pile.students.values():
         if tiles := _student_tiles(student, review):
@@ -111,8 +111,8 @@ def group_pages(review: PileReview) -> list[PageGroup]:
 
 def _stack_group(stack: Sequence[PilePage], review: PileReview) -> PageGroup:
     copy = stack[0].copy
-    title = _("Script") if copy is None else _("Printed copy {number}").format(number=copy.copy)
-    return PageGroup(title, _("Not assigned"), "warning", _tiles(stack, review), is_stack=True)
+    title = _("Script") if copy is None else _("Copy {number}").format(number=copy.copy)
+    return PageGroup(title, _("No student"), "warning", _tiles(stack, review), is_stack=True)
 
 
 def _tiles(pages: Sequence[PilePage], review: PileReview) -> tuple[PageTile, ...]:
@@ -127,7 +127,7 @@ def _caption(page: PilePage, position: int, review: PileReview) -> str:
         return _("Extra")
     if problem in _PROBLEM_CAPTIONS:
         return _(_PROBLEM_CAPTIONS[problem])
-    return _("Unknown") if review.has_codes else _("Page {number}").format(number=position)
+    return _("No code") if review.has_codes else _("Page {number}").format(number=position)
 
 
 def _student_tiles(student: StudentPages, review: PileReview) -> tuple[PageTile, ...]:

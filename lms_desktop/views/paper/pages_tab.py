@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from functools import partial
 
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QAction, QKeySequence
+from PySide6.QtGui import QAction, QKeyEvent, QKeySequence
 from PySide6.QtWidgets import QPushButton, QWidget
 
 from lms_desktop.assessment.paper.readings import PageProblem
@@ -67,6 +67,7 @@ class PagesTab(QWidget):
         self.picker.chosen.connect(self._assign)
         self.picker.dismissed.connect(self.grid.setFocus)
         self.picker.stepped.connect(self._step_to_script)
+        self.picker.browsed.connect(self._browse)
 
     def _add_command(self, name: str, text: str, keys: str, icon_name: str, run: Callable[[], None]) -> None:
         action = QAction(text, self)
@@ -187,6 +188,10 @@ class PagesTab(QWidget):
             at = groups.index(self.grid.current_group) + step
             self._select_script(groups[min(max(at, 0), len(groups) - 1)])
 
+    def _browse(self, event: QKeyEvent) -> None:
+        self.grid.setFocus()
+        self.grid.keyPressEvent(event)
+
     def _start_typing(self, text: str) -> None:
         if self._selected:
             self.picker.start_typing(text)
@@ -280,7 +285,10 @@ class PagesTab(QWidget):
         return script if set(script).isdisjoint(self._selected) else []
 
     def _join(self) -> None:
+        """Of a script that a split made, join only the first page: the next may be another student's."""
         pages = self._selected
+        if self._is_whole_stack_selected() and self._pile_pages(pages)[0].copy is None:
+            pages = pages[:1]
         script = self._script_to_join()
         owner = self._editor.review.pile.pages[script[0]].placement.student
         if owner == UNASSIGNED:

@@ -216,7 +216,8 @@ class PrintTestDialog(Dialog):
         choices = self._form_fields.value(self._pdf)
         self._show_progress(0, 0)
         if self._source.questions is None and not choices.pdf:
-            self.viewer.show_placeholder(_("Choose the test"), _("Each copy gets a name and corner codes."))
+            hint = _("Save it as a PDF first if it is a Word file. Each copy gets a name and corner codes.")
+            self.viewer.show_placeholder(_("Choose the test"), hint)
             return
         if not (choices.students or choices.spares):
             self.viewer.show_placeholder(_("Nothing to print"), _("Select students, or add spare copies."))

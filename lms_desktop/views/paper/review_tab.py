@@ -32,7 +32,7 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 _Kind = PileIssueKind
 _ISSUE_TEXTS = {
-    _Kind.UNASSIGNED: (N_("Not assigned"), N_("Read the name on the first page, and assign the script.")),
+    _Kind.UNASSIGNED: (N_("No student"), N_("Read the name on the first page, and assign the script.")),
     _Kind.SPARE: (N_("Spare copy"), N_("Read the name on the first page, and assign the script.")),
     _Kind.UNKNOWN: (
         N_("Unknown or extra page"),
@@ -127,12 +127,13 @@ class ReviewTab(QWidget):
         self.setLayout(vbox(body, margins=(0, 8, 0, 0)))
 
     def show_pile(self) -> None:
-        """Show the editor's latest state."""
+        """Show the editor's latest state. While the tab is hidden, the first issue stays selected."""
         review = self._editor.review
-        position = max(self.table.currentIndex().row(), 0)
+        is_hidden = not self.isVisible()
+        position = 0 if is_hidden else max(self.table.currentIndex().row(), 0)
         self._names = student_names(review)
         self.table.set_rows(review.issues)
-        if self.table.selected_row() is None and review.issues:
+        if review.issues and (is_hidden or self.table.selected_row() is None):
             self.table.select(review.issues[min(position, len(review.issues) - 1)].identity)
         self._show_issue()
 
@@ -236,7 +237,7 @@ class ReviewTab(QWidget):
     def _bulk_remedies(self) -> dict[str, _Remedy]:
         editor = self._editor
         blank = [issue.page_ids[0] for issue in editor.review.issues_of(_Kind.BLANK)]
-        remaining = [issue.student for issue in editor.review.issues_of(_Kind.NO_SCRIPT)]
+        remaining = [issue.student for issue in editor.review.issues_of(_Kind.NO_SCRIPT) if issue.is_open]
         remedies = {}
         if len(blank) > 1:
             text = ngettext("Discard {n} blank page", "Discard all {n} blank pages", len(blank))

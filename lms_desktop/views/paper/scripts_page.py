@@ -12,7 +12,7 @@ from lms_desktop.client.grading.grades import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rubrics import are_names_hidden
 from lms_desktop.client.grading.script_questions import ScriptProgress, count_progress
-from lms_desktop.client.paper.import_job import ScanImportJob
+from lms_desktop.client.paper.import_job import ScanImportJob, take_unfinished_import
 from lms_desktop.client.paper.review import PaperStep
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet
@@ -77,13 +77,14 @@ _NEXT_LABELS = {
 
 
 class ScriptsPage(Page):
-    """The route "scripts" has a published assignment or quiz on paper as `key`."""
+    """The route "scripts" has a published assignment or quiz on paper as `key`. `item` may be a student."""
 
     reload_on = Changes.PAPER | Changes.GRADES | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
     needs_full_width = True
     shortcut_help = (
         (N_("A name, then Enter"), N_("Assign the selected pages")),
         (N_("Page Up / Down"), N_("Previous or next script, while assigning")),
+        (N_("Left / Right"), N_("Previous or next page")),
         (N_("Shift+arrows"), N_("Select several pages")),
         (N_("Alt+Up / Down"), N_("Move pages earlier or later")),
         ("Ctrl+R", N_("Rotate")),
@@ -178,6 +179,8 @@ class ScriptsPage(Page):
         await self.editor.load()
         self.course_id = self.editor.review.row.course
         await self._show_outdated_grades()
+        if not self._is_importing and (job := await take_unfinished_import(self.session, self._route.key)):
+            self.context.scan_imports.setdefault(self._route.key, job)
         if not self.is_loaded:
             self.imports.show_job(self._job)
             self._open_first_tab()
@@ -215,8 +218,11 @@ class ScriptsPage(Page):
     def _open_first_tab(self) -> None:
         review = self.editor.review
         is_unfinished = self._job is not None and not self._job.is_complete
+        requested = [group for group in self.pages.grid.groups if group.student == self._route.item]
         if review.can_sort and (is_unfinished or review.step in (PaperStep.PRINT, PaperStep.IMPORT)):
             self.tabs.setCurrentWidget(self.imports)
+        elif requested:
+            self._show_pages(requested[0].page_ids[:1], is_assigning=False)
         else:
             self.tabs.setCurrentWidget(self.review if review.step is PaperStep.REVIEW else self.pages)
 

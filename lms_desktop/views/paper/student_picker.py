@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from PySide6.QtCore import QEvent, QObject, Qt, Signal
-from PySide6.QtGui import QKeyEvent, QKeySequence
+from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client.search import normalize_text
@@ -16,6 +16,7 @@ from lms_desktop.views.widgets.screen_reader import announce
 
 _KEY_STEPS = {Qt.Key.Key_Down: 1, Qt.Key.Key_Up: -1}
 _SCRIPT_STEPS = {Qt.Key.Key_PageDown: 1, Qt.Key.Key_PageUp: -1}
+_PAGE_KEYS = (Qt.Key.Key_Left, Qt.Key.Key_Right)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +54,8 @@ class StudentPicker(QWidget):
     dismissed = Signal()
     stepped = Signal(int)
     """Page Up or Page Down was pressed: -1 or 1."""
+    browsed = Signal(object)
+    """Emitted with the event of a Left or Right key that was pressed in the empty field."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -96,15 +99,18 @@ class StudentPicker(QWidget):
         self.field.setText(text)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Handle keys in the search field. While it is empty, Undo is the page's."""
+        """Handle keys in the search field. While it is empty, Left, Right and Ctrl keys are the page's."""
         if not isinstance(event, QKeyEvent):
             return False
         if event.type() == QEvent.Type.ShortcutOverride:
-            return event.matches(QKeySequence.StandardKey.Undo) and not self.field.text()
-        return event.type() == QEvent.Type.KeyPress and self._handle_key(event.key())
+            return event.modifiers() == Qt.KeyboardModifier.ControlModifier and not self.field.text()
+        return event.type() == QEvent.Type.KeyPress and self._handle_key(event)
 
-    def _handle_key(self, key: int) -> bool:
-        if key == Qt.Key.Key_Escape:
+    def _handle_key(self, event: QKeyEvent) -> bool:
+        key = event.key()
+        if key in _PAGE_KEYS and not self.field.text():
+            self.browsed.emit(event)
+        elif key == Qt.Key.Key_Escape:
             self.field.clear()
             self.dismissed.emit()
         elif key in _KEY_STEPS:

@@ -78,6 +78,7 @@ def test_an_assignment_on_paper_stays_graded_and_cannot_be_submitted(open_app) -
     omar.wait_until(lambda: omar.page.work.row is not None)
     row = omar.page.work.row
     assert (row.content.is_on_paper, row.content.grading) == (True, GradingType.POINTS)
+    assert not omar.page.findChild(QAbstractButton, "coursework.live").isVisible()
     assert_only_on_paper(omar, mia, row)
 
 

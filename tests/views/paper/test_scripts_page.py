@@ -19,6 +19,7 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import staff
 from lms_desktop.client.grading.rubrics import set_names_hidden
 from lms_desktop.client.paper import arranging
+from lms_desktop.client.paper.import_job import ScanImportJob
 from lms_desktop.client.paper.pile import Pile, load_pile
 from lms_desktop.client.paper.review import PileIssueKind
 from lms_desktop.client.paper.scripts import load_script, load_scripts
@@ -189,6 +190,7 @@ def test_a_dropped_folder_is_reported_file_by_file(sorter: Sorter, tmp_path: Pat
     rows = actor.page.imports.table.rows
     cells = [[rows.index(row, column).data() for column in range(3)] for row in range(rows.rowCount())]
     assert cells[0][2].startswith("The file is damaged. ")
+    assert actor.page.imports.table.selected_row().name == "torn.pdf"
     assert cells[1:] == [
         ["scan 2.pdf", "2", ""],
         ["scan 10.pdf", "0", "2 pages were already imported."],
@@ -218,6 +220,43 @@ def test_an_import_continues_after_cancelling_locking_and_leaving(sorter: Sorter
     assert sorter.primary() == "Split into scripts ..."
 
 
+def test_an_interrupted_import_is_offered_after_a_restart(sorter: Sorter, tmp_path: Path) -> None:
+    actor = sorter.actor
+
+    def restart() -> None:
+        actor.window.shell.navigate(Route("courses"))
+        actor.settle()
+        actor.window.shell.context.scan_imports.clear()
+        sorter.open()
+
+    job = ScanImportJob([write_pdf(tmp_path / "class.pdf", 2)])
+    job.on_change = lambda: setattr(job, "is_stopping", job.report.added > 0)
+    actor.run(job.run(actor.window.session, **sorter.where))
+    restart()
+    actor.wait_for_text("Some scans were not imported.")
+    actor.press("scripts.import_control")
+    actor.wait_for_text("1 page imported. 1 page was already imported.")
+    restart()
+    assert actor.page.tabs.currentWidget() is actor.page.pages
+
+
+def test_a_short_script_is_split_again_from_the_name_field(sorter: Sorter) -> None:
+    actor = sorter.actor
+    pages = sorter.scan(*5 * [None])
+    sorter.open()
+    actor.press("scripts.next")
+    actor.press("split_pages.ok")
+    review = actor.page.review
+    assert review.table.selected_row().page_ids == tuple(pages[:2])
+    review.table.select(actor.page.editor.review.issues_of(PileIssueKind.NO_SCRIPT)[0].identity)
+    assert not review.findChild(QPushButton, "scripts.remedy.all_absent")
+
+    sorter.keys("Right", "Ctrl+E")
+    actor.press("split_pages.ok")
+    assert [ids for _title, ids in sorter.rows()] == [pages[:1], pages[1:3], pages[3:]]
+    assert review.table.selected_row().page_ids == tuple(pages[:1])
+
+
 def test_an_extra_sheet_is_joined_and_the_rest_split_again_by_keyboard(sorter: Sorter) -> None:
     actor = sorter.actor
     pages = sorter.scan(*7 * [None])
@@ -226,7 +265,7 @@ def test_an_extra_sheet_is_joined_and_the_rest_split_again_by_keyboard(sorter: S
     assert "1 page is left over" in actor.visible_text(actor.dialog("split_pages"))
     actor.press("split_pages.ok")
     sorter.type_names("mia")
-    sorter.keys("Esc", "Right", "Left", "Ctrl+J")
+    sorter.keys("Ctrl+J")
     assert sorter.rows()[-1] == ("Mia Larsen", pages[:3])
 
     sorter.keys("Ctrl+E")
@@ -341,6 +380,22 @@ def test_changing_a_released_script_says_that_it_needs_another_release(sorter: S
     actor.wait_for_text("1 student still sees a grade from before")
     actor.press("scripts.check_grades")
     assert actor.page.objectName() == "page.grading"
+
+
+@pytest.mark.parametrize("link", ["menu", "notice"])
+def test_the_grading_page_leads_to_the_selected_students_pages(sorter: Sorter, link: str) -> None:
+    actor = sorter.actor
+    sorter.print_copies()
+    _spare, unconfirmed = sorter.scan(read_as(4, 1), read_as(1, 1))
+    actor.window.shell.navigate(Route("grading", sorter.room.assignment))
+    actor.settle()
+    if link == "menu":
+        actor.choose_menu_item("grading.more", "grading.more.scripts")
+        actor.settle()
+    else:
+        actor.press("grading.open_pile")
+    assert actor.page.pages.grid.isVisible()
+    assert actor.page.pages.grid.selected == [unconfirmed]
 
 
 def test_discarded_pages_are_deleted_after_a_confirmation(sorter: Sorter) -> None:
