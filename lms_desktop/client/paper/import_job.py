@@ -23,6 +23,8 @@ _SYSTEM_FILES = frozenset({"thumbs.db", "desktop.ini"})
 class _UnfinishedImport(Record):
     """Kept on this computer while an import runs. The paths are in the file system's encoding."""
 
+    SINCE = 2
+
     paths: Annotated[tuple[bytes, ...], Meta(max_length=MAX_PILE_PAGES)]
 
     @property
