@@ -6,7 +6,9 @@ from collections.abc import Callable
 from PIL import Image, ImageFilter, ImageOps
 
 from tests.support.paper import (
+    add_fold,
     add_noise,
+    add_specks,
     add_streak,
     bend,
     black_and_white,
@@ -89,6 +91,14 @@ def thin_paper(page: Image.Image, rng: random.Random) -> bytes:
     )
 
 
+def folded(page: Image.Image, rng: random.Random) -> bytes:
+    return greyscale(add_fold(page, rng.randrange(200, 550), rng.uniform(0.1, 0.3)), rng)
+
+
+def speckled(page: Image.Image, rng: random.Random) -> bytes:
+    return scanner_pdf([add_specks(scan(page, rng), rng)], DPI)
+
+
 DEGRADATIONS: tuple[Degradation, ...] = (
     photo,
     threshold,
@@ -103,4 +113,6 @@ DEGRADATIONS: tuple[Degradation, ...] = (
     curled,
     streaked,
     thin_paper,
+    folded,
+    speckled,
 )

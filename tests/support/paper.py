@@ -48,6 +48,7 @@ class Mark(Enum):
     CIRCLED = auto()
     ERASED = auto()
     CROSSED_OUT = auto()
+    CROSSED_INSIDE = auto()
 
 
 HABITS = (Mark.FILLED, Mark.FILLED, Mark.FILLED, Mark.CROSS, Mark.TICK)
@@ -99,6 +100,9 @@ class Pen:
         elif mark is Mark.CROSSED_OUT:
             strokes = self._strokes(Mark.FILLED) + self._cross(self._rng.uniform(1.1, 1.6))
             self._draw(image, place, strokes, darkness)
+        elif mark is Mark.CROSSED_INSIDE:
+            self._draw(image, place, self._strokes(Mark.FILLED), 0.8 * darkness)
+            self._draw(image, place, self._cross(0.68), 0.9)
         else:
             self._draw(image, place, self._strokes(mark), darkness)
 
@@ -343,6 +347,24 @@ def add_streak(image: Image.Image, x: int, darkness: float = 0.7, width: int = 2
     pixels = np.array(image, np.float32)
     pixels[:, x : x + width] *= 1 - darkness
     return _to_image(pixels)
+
+
+def add_fold(image: Image.Image, x: int, darkness: float = 0.2) -> Image.Image:
+    """Add the shadow of a vertical fold, about 2 mm wide. A worn printer leaves similar bands."""
+    distances = (np.arange(image.width) - x) / (image.width / 200)
+    return _to_image(np.asarray(image) * (1 - darkness * np.exp(-(distances**2))))
+
+
+def add_specks(image: Image.Image, rng: random.Random, share: float = 0.004) -> Image.Image:
+    """Blacken this share of the pixels, as a dirty photocopier does."""
+    is_speck = _generator(rng).random((image.height, image.width)) < share
+    return _to_image(np.where(is_speck, 0, np.asarray(image)))
+
+
+def fax_file(image: Image.Image) -> bytes:
+    """Return an A4 page as a TIFF at a fax's standard resolution, whose pixels are not square."""
+    squeezed = black_and_white(image.resize((1687, 1146)))
+    return image_file(squeezed, "TIFF", dpi=(204, 98), compression="group4")
 
 
 def show_through(image: Image.Image, back: Image.Image, strength: float = 0.12) -> Image.Image:

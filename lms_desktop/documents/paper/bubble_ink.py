@@ -10,7 +10,7 @@ import numpy as np
 from PIL import Image
 
 from lms_desktop.assessment.paper.layout import BubbleGroup
-from lms_desktop.documents.paper.ink import measure_ink, measure_noise
+from lms_desktop.documents.paper.ink import measure_ink, measure_noise, remove_specks
 
 _RADIUS: Final = 8
 """Pixels. The page is scaled to this."""
@@ -38,7 +38,23 @@ def _rim_weights() -> np.ndarray:
     return weights
 
 
+def _ray_weights() -> np.ndarray:
+    """Return weights of shape (pixels, stars, 8) that average the rays of stars inside a ring.
+
+    The stars differ a little in centre and angle. Their odd rays are the diagonals.
+    """
+    centres = np.array([x + 1j * y for x in (-1, 0, 1) for y in (-1, 0, 1)])
+    angles = np.radians([-12, 0, 12])[:, None] + np.arange(8) * np.pi / 4
+    offsets = (_X + 1j * _Y).reshape(-1, 1) - centres
+    turned = offsets[..., None, None] * np.exp(-1j * angles)  # so that each ray is the positive real axis
+    is_along = np.abs(turned.real / _RADIUS - 0.48) < 0.22
+    weights: np.ndarray = is_along * np.exp(-((turned.imag / 0.7) ** 2))
+    weights /= weights.sum(0)
+    return weights.reshape(_X.size, -1, 8).astype(np.float32)
+
+
 _RIM_WEIGHTS: Final = _rim_weights()
+_RAY_WEIGHTS: Final = _ray_weights()
 
 
 class BubbleInk(NamedTuple):
@@ -51,6 +67,8 @@ class BubbleInk(NamedTuple):
         outside: In how many of 12 directions there is a stroke in the clear zone around the ring.
         exits: How many separate strokes those are.
         is_struck: A line crosses the whole clear zone.
+        cross: How much darker the weakest arm of an X within the ring is than the ink on both sides of it.
+        ground: The ink between the arms of that X.
         ring: The share of the ring that is where it should be, or that ink covers.
         noise: The standard deviation of one pixel of paper.
     """
@@ -61,6 +79,8 @@ class BubbleInk(NamedTuple):
     outside: np.ndarray
     exits: np.ndarray
     is_struck: np.ndarray
+    cross: np.ndarray
+    ground: np.ndarray
     ring: np.ndarray
     noise: np.ndarray
 
@@ -90,7 +110,7 @@ def _ink_around(
     size = np.round((end - start) * scale).astype(int)
     part = page.crop((*start, *end)).convert("L").resize(tuple(size), Image.Resampling.HAMMING)
     indices = [((points - start) * size / (end - start)).astype(int) for points in centres]
-    return measure_ink(part, 4 * _RADIUS + 3), indices
+    return measure_ink(part, window=4 * _RADIUS + 3, band_length=12 * _RADIUS + 1), indices
 
 
 def _patches(image: np.ndarray, centres: np.ndarray, half: int) -> np.ndarray:
@@ -155,13 +175,15 @@ def _measure(patches: np.ndarray) -> BubbleInk:
     noise = measure_noise(patches[:, _DISTANCE > 1.4])
     stroke = np.maximum(_STROKE_INK, 5 * noise)[:, None]
     inner = np.sort(patches[:, _DISTANCE < 0.68], axis=1)
-    outside = _sector_peaks(patches, 1.45, 1.75) > stroke
-    far = _sector_peaks(patches, 1.6, 1.8) > stroke
+    strokes = remove_specks(patches)
+    outside = _sector_peaks(strokes, 1.45, 1.75) > stroke
+    far = _sector_peaks(strokes, 1.6, 1.8) > stroke
     # At least a third of the rings are taken to be untouched. If not, all look fainter than they are.
     ring = _sector_peaks(patches, 0.8, 1.2)
     plain_ring = np.percentile(np.median(ring, axis=1), 30)
     on_ring = ring > np.maximum(max(0.4 * plain_ring, 0.04), 3 * noise)[:, None]
     rim = patches.reshape(len(patches), -1) @ _RIM_WEIGHTS
+    cross, ground = _measure_cross(patches)
     return BubbleInk(
         inside=inner.mean(1),
         darkness=inner[:, -inner.shape[1] // 8 :].mean(1),
@@ -169,9 +191,21 @@ def _measure(patches: np.ndarray) -> BubbleInk:
         outside=outside.sum(1),
         exits=(outside & ~np.roll(outside, 1, axis=1)).sum(1),
         is_struck=(far & np.roll(far, _SECTORS // 2, axis=1)).any(1),
+        cross=cross,
+        ground=ground,
         ring=on_ring.mean(1),
         noise=noise,
     )
+
+
+def _measure_cross(patches: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Return `BubbleInk.cross` and `BubbleInk.ground`, for the X that fits each bubble best."""
+    rays = np.tensordot(patches.reshape(len(patches), -1), _RAY_WEIGHTS, axes=1)
+    arms = rays[..., 1::2]
+    gaps = rays[..., ::2]
+    contrasts = (arms - np.maximum(gaps, np.roll(gaps, -1, axis=2))).min(2)
+    best = (np.arange(len(patches)), contrasts.argmax(1))
+    return contrasts[best], gaps[best].mean(1)
 
 
 def _sector_peaks(patches: np.ndarray, inner: float, outer: float) -> np.ndarray:

@@ -25,6 +25,8 @@ _MIN_DARKNESS: Final = 0.27
 """Lighter marks look like erasures, or like print on the other side, even if the page has no others."""
 _MIN_RING: Final = 0.8
 """With less of its ring, a bubble may be torn, covered or somewhere else."""
+_MIN_CROSS: Final = 0.09
+"""The least contrast of an X on shading. The texture of the shading itself stays below it."""
 _MIN_MARKS: Final = 3
 """How many marks show a student's habit."""
 
@@ -36,9 +38,12 @@ class _Habit(NamedTuple):
     max_inside: float
     min_darkness: float
     max_outside: float
+    max_cross: float
 
 
-_UNKNOWN_HABIT: Final = _Habit(min_inside=0.12, max_inside=np.inf, min_darkness=0.42, max_outside=2)
+_UNKNOWN_HABIT: Final = _Habit(
+    min_inside=0.12, max_inside=np.inf, min_darkness=0.42, max_outside=2, max_cross=_MIN_CROSS
+)
 
 
 def read_bubbles(
@@ -82,15 +87,16 @@ def _learn_habit(inks: Sequence[BubbleInk]) -> _Habit:
     for ink in inks:
         best = ink.inside.argmax()
         if ink.inside[best] > _MIN_INK and ink.ring[best] > _MIN_RING:
-            marks.append((ink.inside[best], ink.darkness[best], ink.outside[best]))
+            marks.append((ink.inside[best], ink.darkness[best], ink.outside[best], ink.cross[best]))
     if len(marks) < _MIN_MARKS:
         return _UNKNOWN_HABIT
-    inside, darkness, outside = np.median(marks, axis=0)
+    inside, darkness, outside, cross = np.median(marks, axis=0)
     return _Habit(
         min_inside=max(0.6 * inside, _MIN_INK),
         max_inside=1.8 * inside,  # among crosses, a filled bubble usually cancels one
         min_darkness=max(0.6 * darkness, _MIN_DARKNESS),
         max_outside=outside + 2,
+        max_cross=np.inf if cross > _MIN_CROSS else _MIN_CROSS,  # a thick or blurred cross looks shaded
     )
 
 
@@ -100,12 +106,14 @@ def _is_clearly_marked(ink: BubbleInk, habit: _Habit) -> np.ndarray:
     is_contained = np.where(
         is_filled, (ink.exits <= 1) & (ink.outside <= 3), ink.outside <= habit.max_outside
     )
+    is_crossed_out = (ink.cross > habit.max_cross) & (ink.ground > 0.35 * ink.darkness)
     is_clear: np.ndarray = (
         (ink.inside >= habit.min_inside)
         & (ink.inside <= habit.max_inside)
         & (ink.darkness >= habit.min_darkness)
         & is_contained
         & ~ink.is_struck
+        & ~is_crossed_out
     )
     return is_clear
 

@@ -70,6 +70,13 @@ def find_codes(grey: Image.Image) -> list[FoundCode]:
     return found
 
 
+def find_mirrored_code(ink: np.ndarray) -> FoundCode | None:
+    """Return a code that is seen from behind, however faint, in the result of `measure_ink`."""
+    darkest = max(np.percentile(ink[::4, ::4], 99.7), 0.01)  # the codes' black is 2% of a page
+    image = _to_grey(ink / darkest).filter(ImageFilter.BoxBlur(1))
+    return next(filter(_is_mirrored, _decode(image, zxingcpp.Binarizer.LocalAverage, 1)), None)
+
+
 def locate_page(codes: Sequence[FoundCode], page: PrintedPage) -> PageLocation:
     """Fit a mapping to one to four codes of different corners of `page`."""
     printed = np.concatenate([box_outline(page.corners[code.corner]) for code in codes])
@@ -112,11 +119,15 @@ def _search(grey: Image.Image, wanted: int) -> list[FoundCode]:
 def _attempts(grey: Image.Image) -> Iterator[tuple[Image.Image, zxingcpp.Binarizer]]:
     yield grey, zxingcpp.Binarizer.LocalAverage
     yield grey.filter(ImageFilter.BoxBlur(1)), zxingcpp.Binarizer.LocalAverage  # for noise and dithering
-    even = Image.fromarray((255 * (1 - measure_ink(grey, 81))).clip(0, 255).astype(np.uint8))
+    even = _to_grey(measure_ink(grey, 81))
     yield even, zxingcpp.Binarizer.GlobalHistogram  # for shadows
     if grey.width * grey.height < _MAX_PIXELS_TO_ENLARGE:
         larger = even.resize((grey.width * 3 // 2, grey.height * 3 // 2), Image.Resampling.BILINEAR)
         yield larger.filter(ImageFilter.UnsharpMask(3, 200, 0)), zxingcpp.Binarizer.LocalAverage  # for blur
+
+
+def _to_grey(ink: np.ndarray) -> Image.Image:
+    return Image.fromarray((255 * (1 - ink)).clip(0, 255).astype(np.uint8))
 
 
 def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> Iterator[FoundCode]:

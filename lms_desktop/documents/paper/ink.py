@@ -9,22 +9,28 @@ _STREAK_WINDOW: Final = 15
 """Pixels. Streaks are up to half as wide."""
 _STREAK_CONTRAST: Final = 12
 """Grey levels."""
-_BLANK_SIDE: Final = 800
-"""Pixels along a page: about 70 dpi, which averages out noise and keeps pencil strokes."""
-_MAX_DUST_PIXELS: Final = 12
+_BAND_WIDTH: Final = 3
+"""Pixels. Narrower lines may be handwriting."""
+_MAX_BAND_INK: Final = 0.25
 
 
-def measure_ink(grey: Image.Image, window: int) -> np.ndarray:
+def measure_ink(grey: Image.Image, window: int, band_length: int | None = None) -> np.ndarray:
     """Return the share of light that each pixel absorbs, as float32: about 0 for paper and 1 for black.
 
-    The paper's brightness is a morphological closing, which follows the edges of shadows.
+    The paper's brightness is a morphological closing (Soille, 2003), which follows the edges of shadows.
 
     Args:
         grey: In mode "L".
         window: An odd number of pixels. Anything dark that is wider in both directions counts as shadow.
+        band_length: An odd number of pixels. Light horizontal and vertical bands of this length, which folds
+            and worn printers leave, count as shadow too.
     """
     smooth = np.asarray(grey.filter(ImageFilter.BoxBlur(1)))
-    paper = _square_filter(_square_filter(smooth, window, np.maximum), window, np.minimum)
+    paper = _close(smooth, window, window)
+    if band_length:
+        rows = _close(smooth, _BAND_WIDTH, band_length)
+        columns = _close(smooth, band_length, _BAND_WIDTH)
+        paper = np.minimum(rows, columns).clip(paper * np.float32(1 - _MAX_BAND_INK), paper)
     ink: np.ndarray = 1 - np.asarray(grey, np.float32) / np.maximum(paper, 1)
     ink -= np.median(ink[::4, ::4])  # the closing follows the peaks of the noise
     return ink
@@ -36,17 +42,17 @@ def measure_noise(ink: np.ndarray) -> np.ndarray:
     return noise.clip(0)
 
 
-def is_blank(grey: Image.Image) -> bool:
-    """Return whether a page has nothing but dust on it. The outer 2%, with the sheet's edges, is ignored."""
-    small = grey.reduce(max(round(max(grey.size) / _BLANK_SIDE), 1))
-    if np.percentile(np.asarray(small), 10) < 100:  # too dark to tell
-        return False
-    margin = max(small.size) // 50
-    ink = measure_ink(small, 61)[margin:-margin, margin:-margin]
-    if not ink.size:
-        return False
-    inked = ink > np.maximum(0.04, 5 * measure_noise(ink[::4, ::4].ravel()))
-    return int(inked.sum()) <= _MAX_DUST_PIXELS
+def remove_specks(ink: np.ndarray) -> np.ndarray:
+    """Return the ink without dust and toner specks. The last two axes are an image, which wraps around.
+
+    A stroke survives an opening by a line of three pixels in some direction (Soille, 2003, section 4.4), and
+    a speck does not. The opening also weakens fine strokes, so it serves only as a limit.
+    """
+    strokes = np.zeros_like(ink)
+    for step in ((0, 1), (1, 0), (1, 1), (1, -1)):
+        strokes = np.maximum(strokes, _line_filter(_line_filter(ink, step, np.minimum), step, np.maximum))
+    cleaned: np.ndarray = np.minimum(ink, 2 * strokes)
+    return cleaned
 
 
 def remove_streaks(grey: Image.Image) -> Image.Image:
@@ -74,13 +80,27 @@ def _clean_columns(pixels: np.ndarray) -> np.ndarray:
     return columns
 
 
-def _square_filter(pixels: np.ndarray, side: int, extreme: np.ufunc) -> np.ndarray:
-    """Return the extreme of the square around each pixel, doubling the square's side at each step."""
-    pixels = np.pad(pixels, side // 2, "edge")
+def _close(pixels: np.ndarray, height: int, width: int) -> np.ndarray:
+    """Brighten whatever is dark and cannot hold a rectangle of this odd size."""
+    for extreme in (np.maximum, np.minimum):
+        padded = np.pad(pixels, ((height // 2,), (width // 2,)), "edge")
+        pixels = _running_extreme(_running_extreme(padded, height, extreme).T, width, extreme).T
+    return pixels
+
+
+def _running_extreme(pixels: np.ndarray, length: int, extreme: np.ufunc) -> np.ndarray:
+    """Return the extreme of every `length` consecutive rows, doubling the rows covered at each step."""
     covered = 1
-    while covered < side:
-        step = min(covered, side - covered)
+    while covered < length:
+        step = min(covered, length - covered)
         pixels = extreme(pixels[step:], pixels[:-step])
-        pixels = extreme(pixels[:, step:], pixels[:, :-step])
         covered += step
     return pixels
+
+
+def _line_filter(ink: np.ndarray, step: tuple[int, int], extreme: np.ufunc) -> np.ndarray:
+    """Return the extreme of each pixel and its two neighbours in one direction."""
+    before = np.roll(ink, step, axis=(-2, -1))
+    after = np.roll(ink, np.negative(step), axis=(-2, -1))
+    filtered: np.ndarray = extreme(ink, extreme(before, after))
+    return filtered

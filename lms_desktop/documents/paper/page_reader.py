@@ -9,6 +9,7 @@ from PIL import Image
 
 from lms_desktop.assessment.paper.layout import Box, PrintedPage, PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem, PageReading
+from lms_desktop.documents.paper.blank_pages import is_blank
 from lms_desktop.documents.paper.bubble_reader import read_bubbles
 from lms_desktop.documents.paper.corner_codes import (
     CORNERS,
@@ -19,7 +20,7 @@ from lms_desktop.documents.paper.corner_codes import (
     locate_page,
     measure_contrast,
 )
-from lms_desktop.documents.paper.ink import is_blank, remove_streaks
+from lms_desktop.documents.paper.ink import remove_streaks
 from lms_desktop.documents.paper.jpeg_pages import encode_jpeg, shrink_jpeg
 from lms_desktop.documents.paper.scan_formats import (
     DETAIL_PIXELS,
@@ -39,6 +40,7 @@ class _SearchedPage(NamedTuple):
     decoded: DecodedPage
     grey: Image.Image  # without streaks
     codes: list[FoundCode]
+    is_blank: bool
 
 
 def read_scanned_page(
@@ -48,7 +50,7 @@ def read_scanned_page(
     searched = _search(scan.decode(index, PAGE_PIXELS))
     if layouts and searched.decoded.is_reduced and _needs_detail(searched):
         detailed = _search(scan.decode(index, DETAIL_PIXELS))
-        if len(detailed.codes) >= len(searched.codes):
+        if len(detailed.codes) >= len(searched.codes) and not detailed.is_blank:
             searched = detailed
     identified = _identify(searched, layouts)
     if isinstance(identified, PageProblem):
@@ -62,13 +64,15 @@ def read_scanned_page(
 
 def _search(decoded: DecodedPage) -> _SearchedPage:
     grey = remove_streaks(decoded.image if decoded.image.mode == "L" else decoded.image.convert("L"))
-    return _SearchedPage(decoded, grey, find_codes(grey))
+    if is_blank(grey):  # first, since searching for codes is slowest where there are none
+        return _SearchedPage(decoded, grey, [], is_blank=True)
+    return _SearchedPage(decoded, grey, find_codes(grey), is_blank=False)
 
 
 def _needs_detail(searched: _SearchedPage) -> bool:
     """Return whether codes are missing, or the page is a small part of a photo."""
     if len(searched.codes) < CORNERS - 1:
-        return bool(searched.codes) or not is_blank(searched.grey)
+        return not searched.is_blank
     centres = np.array([code.outline.mean(0) for code in searched.codes])
     return bool(np.ptp(centres, axis=0).prod() < PAGE_PIXELS / 2)
 
@@ -76,7 +80,7 @@ def _needs_detail(searched: _SearchedPage) -> bool:
 def _identify(searched: _SearchedPage, layouts: Sequence[PrintLayout]) -> PrintedPage | PageProblem:
     codes = searched.codes
     if not codes:
-        return PageProblem.BLANK if is_blank(searched.grey) else PageProblem.NO_CODE
+        return PageProblem.BLANK if searched.is_blank else PageProblem.NO_CODE
     if len({code.page for code in codes}) > 1 or len({code.corner for code in codes}) < len(codes):
         return PageProblem.SEVERAL_PAGES
     pages = (layout.page(codes[0].page) for layout in layouts)

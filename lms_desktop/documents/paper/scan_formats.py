@@ -92,7 +92,7 @@ class ImageScan:
         """Decode a page, upright according to its EXIF data, in at most a few times this many pixels."""
         source = open_image(self._data, FORMATS)
         source.seek(index)
-        decoded = _reduce(normalize_image(source, _MAX_DECODED_PIXELS), pixels)
+        decoded = _reduce(normalize_image(_with_square_pixels(source), _MAX_DECODED_PIXELS), pixels)
         return decoded._replace(is_bilevel=decoded.is_bilevel or source.mode == "1")
 
 
@@ -131,8 +131,19 @@ def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
     left, bottom, right, top = page.get_bbox()
     if not np.allclose(part.get_matrix().get(), (right - left, 0, 0, top - bottom, left, bottom), atol=1):
         return None
+    width, height = part.get_px_size()
+    if not math.isclose(width / (right - left), height / (top - bottom), rel_tol=0.02):
+        return None  # its pixels are not square
     image: Image.Image = part.get_bitmap().to_pil()
     return image.convert("L" if image.mode == "L" else "RGB").rotate(-page.get_rotation(), expand=True)
+
+
+def _with_square_pixels(image: Image.Image) -> Image.Image:
+    """Repeat the rows of a fax, whose standard resolution is 204 by 98 dpi (ITU-T T.4)."""
+    across, down = image.info.get("dpi", (1, 1))
+    if not 1.1 * down < across < 3 * down:
+        return image
+    return image.resize((image.width, round(image.height * across / down)), Image.Resampling.NEAREST)
 
 
 def _reduce(image: Image.Image, pixels: int) -> DecodedPage:

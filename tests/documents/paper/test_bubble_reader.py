@@ -10,7 +10,17 @@ from lms_desktop.assessment.paper.layout import BubbleGroup
 from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.documents.paper.bubble_reader import read_bubbles
 from lms_desktop.documents.paper.printing import PrintedTest
-from tests.support.paper import Mark, Pen, add_noise, bend, render_pages, shade, show_through
+from tests.support.paper import (
+    Mark,
+    Pen,
+    add_fold,
+    add_noise,
+    add_specks,
+    bend,
+    render_pages,
+    shade,
+    show_through,
+)
 
 SEVERAL = 4
 """The index of a question that allows several options."""
@@ -56,7 +66,9 @@ def test_each_habit_is_read_in_a_shadow(question_paper: PrintedTest, habit: Mark
     assert sheet.read() == [(0,), (0,), (0,), (0,), (0, 2), (0,), (0,), ()]
 
 
-@pytest.mark.parametrize("mark", [Mark.LIGHT, Mark.PARTIAL, Mark.CIRCLED, Mark.CROSSED_OUT])
+@pytest.mark.parametrize(
+    "mark", [Mark.LIGHT, Mark.PARTIAL, Mark.CIRCLED, Mark.CROSSED_OUT, Mark.CROSSED_INSIDE]
+)
 def test_an_unclear_mark_flags_only_its_question(question_paper: PrintedTest, mark: Mark) -> None:
     sheet = Sheet(question_paper)
     sheet.mark(SPARE, 1, mark)
@@ -129,6 +141,19 @@ def test_a_line_through_a_column_of_bubbles_is_not_a_habit(answer_sheet: Printed
     x = sheet.page.bubbles[0].centres[1][0] * sheet.scale
     ImageDraw.Draw(sheet.image).line((x, 0, x, sheet.image.height), 0, 3)
     assert set(sheet.read()) == {"?", ()}
+
+
+def test_a_fold_through_a_column_of_bubbles_is_not_a_mark(answer_sheet: PrintedTest) -> None:
+    sheet = Sheet(answer_sheet, Mark.CROSS)
+    sheet.mark(SPARE, 1, Mark.LIGHT)
+    sheet.image = add_fold(sheet.image, round(sheet.page.bubbles[0].centres[1][0] * sheet.scale))
+    assert sheet.read() == [(0,)] * SPARE + ["?"] + [()] * 32
+
+
+def test_specks_are_not_strokes(question_paper: PrintedTest) -> None:
+    sheet = Sheet(question_paper)
+    sheet.image = add_specks(sheet.image, random.Random(1), share=0.002)
+    assert sheet.read() == [(0,)] * SPARE + [()]
 
 
 def test_empty_bubbles_are_not_trusted_in_black_and_white(question_paper: PrintedTest) -> None:

@@ -28,6 +28,7 @@ from tests.support.paper import (
     WrittenPage,
     add_streak,
     black_and_white,
+    fax_file,
     image_file,
     photograph,
     scan,
@@ -160,6 +161,15 @@ def test_black_and_white_scans_are_recognised(
         assert tuple(bubble.marked for bubble in scanned.reading.bubbles) == page.intended
 
 
+def test_pixels_that_are_not_square_are_stretched(pages: list[WrittenPage], layout: PrintLayout) -> None:
+    (fax,) = read(fax_file(pages[0].image), layout)
+    assert fax.reading.code == pages[0].code
+    squeezed = image_file(pages[0].image.resize((1240, 877)), "PDF", dpi=(150, 75))
+    for data in (fax_file(pages[0].image), squeezed):
+        image = decode(read(data)[0].image)
+        assert image.height / image.width == pytest.approx(297 / 210, rel=0.01)
+
+
 def test_a_scan_with_one_code_is_identified_but_flagged(
     pages: list[WrittenPage], layout: PrintLayout, rng: random.Random
 ) -> None:
@@ -203,6 +213,17 @@ def test_pages_that_are_not_identified_say_why_and_keep_their_images(
     scanned = read(scanner_pdf([scan(image, rng, skew=0) for image, _problem in expected]), layout)
     assert problems(scanned) == [problem for _image, problem in expected]
     assert all(page.reading.code is None and decode(page.image).width > 1_000 for page in scanned)
+
+
+@pytest.mark.parametrize("strength", [0.06, 0.15])
+def test_the_back_of_a_printed_page_is_blank_unless_it_has_writing(
+    pages: list[WrittenPage], layout: PrintLayout, rng: random.Random, strength: float
+) -> None:
+    back = show_through(Image.new("L", A4, 255), pages[0].image, strength)
+    written = back.copy()
+    Pen(rng).scribble(written, layout.copies[0].pages[0], Box(2_000, 3_000, 600, 300), darkness=0.2)
+    scanned = read(scanner_pdf([scan(back, rng), scan(written, rng)]), layout)
+    assert problems(scanned) == [PageProblem.BLANK, PageProblem.NO_CODE]
 
 
 def test_a_page_belongs_only_to_a_run_that_printed_it(pages: list[WrittenPage], layout: PrintLayout) -> None:
