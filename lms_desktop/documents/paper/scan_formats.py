@@ -141,7 +141,7 @@ def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
 def _with_square_pixels(image: Image.Image) -> Image.Image:
     """Repeat the rows of a fax, whose standard resolution is 204 by 98 dpi (ITU-T T.4)."""
     across, down = image.info.get("dpi", (1, 1))
-    if not 1.1 * down < across < 3 * down:
+    if not 1.5 * down < across < 3 * down:
         return image
     return image.resize((image.width, round(image.height * across / down)), Image.Resampling.NEAREST)
 
