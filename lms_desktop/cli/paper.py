@@ -259,15 +259,21 @@ def _show_progress(text: str) -> None:
 def _summarise(report: ScanReport) -> None:
     statuses = Counter(page.status for page in report.pages)
     print(
-        _("Pages read: {read}. Repeated: {repeated}. Not identified: {other}. Missing: {missing}.").format(
+        _(
+            "Pages read: {read}. Repeated: {repeated}. Blank: {blank}. "
+            "Not identified: {other}. Missing: {missing}."
+        ).format(
             read=statuses["ok"],
             repeated=statuses["repeated"],
-            other=statuses.total() - statuses["ok"] - statuses["repeated"],
+            blank=statuses["blank"],
+            other=statuses.total() - statuses["ok"] - statuses["repeated"] - statuses["blank"],
             missing=len(report.missing),
         )
     )
     flagged = sum(answer.needs_review for answer in report.answers)
     print(_("Answers: {count}. To review: {flagged}.").format(count=len(report.answers), flagged=flagged))
+    if statuses["several_pages"]:
+        _warn(_("Some images show more than one page, and were not read. Scan those pages one at a time."))
     if any(page.black_and_white and page.status == "ok" for page in report.pages):
         _warn(_("Black-and-white scans lose light pencil, so empty answers need review. Scan in greyscale."))
 

@@ -52,7 +52,9 @@ def select(rows: list[dict[str, Any]], *keys: str) -> list[tuple[Any, ...]]:
     return [tuple(row[key] for key in keys) for row in rows]
 
 
-def test_every_page_of_a_shuffled_pile_is_accounted_for(tmp_path: Path) -> None:
+def test_every_page_of_a_shuffled_pile_is_accounted_for(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     print_test(tmp_path / "test", 3)
     print_test(tmp_path / "other", 1)
     first, _lost, third = (page.image for page in answer_test(tmp_path / "test", 3, 0))
@@ -73,9 +75,22 @@ def test_every_page_of_a_shuffled_pile_is_accounted_for(tmp_path: Path) -> None:
         (5, 3, 1, "ok"),
     ]
     assert results["missing"] == [{"copy": 2, "page": 1}]
+    assert "Repeated: 1. Blank: 1. Not identified: 1. Missing: 1." in capsys.readouterr().out
     assert select(results["answers"], "copy", "question", "marked", "needs_review") == [
         (copy, *answer) for copy in (1, 3) for answer in [(1, [4], False), (2, [1], False), (3, [], True)]
     ]
+
+
+def test_two_pages_in_one_image_have_a_remedy(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    print_test(tmp_path / "test", 2)
+    left, right = (page.image for page in answer_test(tmp_path / "test", 0, 0))
+    spread = Image.new("L", (2 * left.width, left.height))
+    spread.paste(left)
+    spread.paste(right, (left.width, 0))
+    spread.save(tmp_path / "spread.jpg")
+    results = read_scans(tmp_path / "test", tmp_path / "spread.jpg")
+    assert select(results["pages"], "status") == [("several_pages",)]
+    assert "one at a time" in capsys.readouterr().err
 
 
 def test_answer_on_which_two_scans_disagree_needs_review(tmp_path: Path) -> None:
