@@ -45,7 +45,7 @@ def measure_noise(ink: np.ndarray) -> np.ndarray:
 def remove_specks(ink: np.ndarray) -> np.ndarray:
     """Return the ink without dust and toner specks. The last two axes are an image, which wraps around.
 
-    A stroke survives an opening by a line of three pixels in some direction (Soille, 2003, section 4.4), and
+    A stroke survives an opening by a line of three pixels in some direction (Soille, 2003), and
     a speck does not. The opening also weakens fine strokes, so it serves only as a limit.
     """
     strokes = np.zeros_like(ink)
