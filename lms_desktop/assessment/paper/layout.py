@@ -98,6 +98,11 @@ class PrintedPage(Record):
     bubbles: tuple[BubbleGroup, ...] = ()
     written: tuple[WrittenArea, ...] = ()
 
+    @property
+    def has_answer_spaces(self) -> bool:
+        """Whether it has bubbles or a written area, unlike the extra room of a double-sided copy."""
+        return bool(self.bubbles or self.written)
+
 
 class PrintedCopy(Record):
     """One student's copy, or a spare. Page ``n`` is ``pages[n - 1]``.

@@ -8,7 +8,7 @@ All raise `InvalidInputError` without a quorum, and `CommandRejectedError` if th
 """
 
 import secrets
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -179,21 +179,22 @@ async def delete_print_run(session: Session, *, course: int, assignment: int, ru
 
 
 async def accept_missing(
-    session: Session, pile: Pile, student: int, code: PageCode, *, is_accepted: bool = True
+    session: Session, pile: Pile, missing: Mapping[int, PageCode], *, is_accepted: bool = True
 ) -> Pile:
-    """Let a student's script be confirmed without a printed page, or undo that."""
+    """Let scripts be confirmed without a printed page, or undo that. `missing` is keyed by student."""
     await require_online(session)
     course = pile.course
     assignment = pile.assignment
-    if is_accepted:
-        sent = await save_record(
-            session, LostPage(code), course=course, assignment=assignment, student=student, slot=code.page
-        )
-        await commit(session, sent)
-    elif record := await load_record(
-        session, LostPage, course=course, assignment=assignment, student=student, slot=code.page
-    ):
-        await delete_records(session, [record.row])
+    for student, code in missing.items():
+        if is_accepted:
+            sent = await save_record(
+                session, LostPage(code), course=course, assignment=assignment, student=student, slot=code.page
+            )
+            await commit(session, sent)
+        elif record := await load_record(
+            session, LostPage, course=course, assignment=assignment, student=student, slot=code.page
+        ):
+            await delete_records(session, [record.row])
     return await reload_pile(session, pile)
 
 
@@ -244,21 +245,14 @@ async def revert_pages(
     return await _edit(session, pile, edits)
 
 
-async def confirm_scripts(session: Session, pile: Pile, student: int | None = None) -> Pile:
-    """Save one student's script, or those of all who `can_confirm`. Students get them with their grades.
+async def confirm_scripts(session: Session, pile: Pile) -> Pile:
+    """Save the scripts of all who `can_confirm`. Students get them with their grades.
 
     Raises:
-        InvalidInputError: `student` has a problem that prevents it.
         CommandRejectedError: A colleague has changed one of them since `pile`. The other scripts were saved.
     """
     await require_online(session)
-    if student is not None and pile.students[student].is_blocked:
-        raise InvalidInputError(
-            _("This script has pages to review."),
-            location=pile.students[student].member.name,
-            hint=_("Resolve its problems, then confirm it."),
-        )
-    ready = [each for each in pile.students.values() if each.can_confirm and student in (None, each.student)]
+    ready = [each for each in pile.students.values() if each.can_confirm]
     current = await reload_pile(session, pile)
     overtaken = [each for each in ready if not _is_unchanged(each, current)]
     unsaved = [current.students[each.student] for each in ready if each not in overtaken]

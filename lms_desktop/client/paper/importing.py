@@ -77,13 +77,12 @@ class ScanImportReport:
         return [file.error for file in self.files if file.error is not None]
 
 
-async def import_scans(  # noqa: PLR0913
+async def import_scans(
     session: Session,
     paths: Sequence[Path],
     *,
     course: int,
     assignment: int,
-    pages_per_student: int | None = None,
     report: ScanImportReport | None = None,
     on_progress: Callable[[ScanProgress], None] = lambda progress: None,
     should_stop: Callable[[], bool] = lambda: False,
@@ -94,7 +93,6 @@ async def import_scans(  # noqa: PLR0913
     again continues with the first page that was not stored.
 
     Args:
-        pages_per_student: Splits pages without codes into stacks, counting through the files in this order.
         report: Is filled as the import proceeds, so that the caller has it even after an error.
         should_stop: Asked before each page. Unlike cancelling the task, stopping returns a report.
 
@@ -104,9 +102,7 @@ async def import_scans(  # noqa: PLR0913
         NodeRequestError: The node's disk is full.
     """
     stager = await PageStager.start(session, course=course, assignment=assignment)
-    importer = _ScanImporter(
-        stager, report or ScanImportReport(), pages_per_student, on_progress, should_stop
-    )
+    importer = _ScanImporter(stager, report or ScanImportReport(), on_progress, should_stop)
     for file_index, path in enumerate(paths):
         if not importer.report.is_stopped:
             await importer.import_file(file_index, path)
@@ -119,17 +115,14 @@ class _ScanImporter:
         self,
         stager: PageStager,
         report: ScanImportReport,
-        pages_per_student: int | None,
         on_progress: Callable[[ScanProgress], None],
         should_stop: Callable[[], bool],
     ) -> None:
         self.report = report
         self._stager = stager
-        self._pages_per_student = pages_per_student
         self._on_progress = on_progress
         self._should_stop = should_stop
         self._sequence = 0
-        self._stack = 0
         self._files: set[bytes] = set()
 
     @property
@@ -153,7 +146,7 @@ class _ScanImporter:
 
     async def _import_pages(self, scan: ScanFile, file_index: int, total: int) -> None:
         file = await asyncio.to_thread(scan.digest, 0)
-        if file in self._files:  # A second copy of a photo must not shift the split.
+        if file in self._files:
             self._file_report.known += total
             return
         self._files.add(file)
@@ -169,9 +162,6 @@ class _ScanImporter:
         self._on_progress(ScanProgress(scan.name, file_index, total, total))
 
     async def _import_page(self, scan: ScanFile, source: PageSource) -> None:
-        """Skipped and unreadable pages count towards the split too, so that later pages stay in place."""
-        if self._pages_per_student and source.sequence % self._pages_per_student == 0:
-            self._stack = source.page
         if self._stager.has(source):
             self._file_report.known += 1
             return
@@ -179,7 +169,7 @@ class _ScanImporter:
         if page.reading.problem is PageProblem.UNREADABLE:
             self._file_report.unreadable.append(source.index + 1)
             return
-        await self._stager.add(source, page.reading, page.image, page.thumbnail, stack=self._stack)
+        await self._stager.add(source, page.reading, page.image, page.thumbnail)
         self._file_report.added += 1
         if page.reading.is_bilevel and page.reading.problem is not PageProblem.BLANK:
             self._file_report.bilevel += 1

@@ -173,6 +173,14 @@ class PileReview:
     def issues_of(self, kind: PileIssueKind) -> list[PileIssue]:
         return [issue for issue in self.issues if issue.kind is kind]
 
+    def missing_pages(self, number: int) -> dict[int, PageCode]:
+        """Return the missing pages that have this printed number and await a decision, by student."""
+        return {
+            issue.student: issue.code
+            for issue in self.issues_of(PileIssueKind.MISSING)
+            if issue.code is not None and issue.code.page == number
+        }
+
     def printed_pages(self, student: int) -> list[PageCode]:
         """Return the pages of the copy that a student wrote on, or else of the last one printed for them."""
         copies = [

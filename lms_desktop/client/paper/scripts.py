@@ -25,13 +25,9 @@ async def load_script(
     return await load_record(session, Script, course=course, assignment=assignment, student=student)
 
 
-async def load_scripts(
-    session: Session, *, course: int, assignment: int, skip_locked: bool = False
-) -> dict[int, LoadedRecord[Script]]:
+async def load_scripts(session: Session, *, course: int, assignment: int) -> dict[int, LoadedRecord[Script]]:
     """Return the scripts that the user may see, by student. See `load_records`."""
-    scripts = await load_records(
-        session, Script, course=course, assignment=assignment, skip_locked=skip_locked
-    )
+    scripts = await load_records(session, Script, course=course, assignment=assignment)
     return {script.row.student: script for script in scripts}
 
 
@@ -48,7 +44,6 @@ async def save_script(
     assignment: int,
     student: int,
     replaces: int | None = None,
-    wait_s: float | None = None,
 ) -> WriteResult:
     """Save a version of a script, which its student cannot read until it is released. See `save_record`."""
     return await save_record(
@@ -60,7 +55,6 @@ async def save_script(
         replaces=replaces,
         linked_blobs={page.image.manifest: encrypted_size(page.image.size) for page in script.pages},
         parts=tuple(page.id for page in script.pages),
-        wait_s=wait_s,
     )
 
 

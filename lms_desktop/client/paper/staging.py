@@ -92,13 +92,8 @@ class PageStager:
         """Return whether the page was imported before, even if discarded or erased, but not deleted."""
         return source.page in self._stored
 
-    async def add(
-        self, source: PageSource, reading: PageReading, jpeg: bytes, thumbnail: bytes, *, stack: int = 0
-    ) -> None:
+    async def add(self, source: PageSource, reading: PageReading, jpeg: bytes, thumbnail: bytes) -> None:
         """Put a page in the outbox, which delivers it even if the app crashes.
-
-        Args:
-            stack: Groups it with other pages, if it has no code.
 
         Raises:
             InvalidInputError: The quorum was lost.
@@ -118,7 +113,7 @@ class PageStager:
             sequence=source.sequence,
         )
         # The placement commits first, so that an erasure finds every scan that has a student.
-        edit = PileEdit(pile.assignment, (self._propose(source, reading.code, stack),), is_import=True)
+        edit = PileEdit(pile.assignment, (self._propose(source, reading.code),), is_import=True)
         await commit(session, await session.send(edit, label=_("Sort scanned pages")))
         sent = await save_record(
             session,
@@ -139,9 +134,9 @@ class PageStager:
         while self._uncommitted:
             await commit(self._session, self._uncommitted.popleft())
 
-    def _propose(self, source: PageSource, code: PageCode | None, stack: int) -> PageEdit:
+    def _propose(self, source: PageSource, code: PageCode | None) -> PageEdit:
         if code is None:
-            return PageEdit(source.page, stack=stack, rank=source.sequence)
+            return PageEdit(source.page, rank=source.sequence)
         student = self._owners.get(CopyId(code.run, code.copy), UNASSIGNED)
         return PageEdit(source.page, student=student, rank=code.page)
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -71,10 +71,12 @@ class PileEditor(QObject):
         text = ngettext("{n} page discarded", "{n} pages discarded", len(pages)).format(n=len(pages))
         self.edit_pages(pages, partial(arranging.discard_pages, pages=pages), text)
 
-    def accept_missing(self, student: int, code: PageCode) -> None:
-        change = partial(arranging.accept_missing, student=student, code=code)
+    def accept_missing(self, missing: Mapping[int, PageCode]) -> None:
+        change = partial(arranging.accept_missing, missing=missing)
         undo = partial(change, is_accepted=False)
-        self._context.run_in_background(self._edit(change, undo, _("Page accepted as missing")))
+        count = len(missing)
+        text = ngettext("{n} page accepted as missing", "{n} pages accepted as missing", count)
+        self._context.run_in_background(self._edit(change, undo, text.format(n=count)))
 
     def mark_absent(self, students: Sequence[int], *, is_absent: bool = True) -> None:
         change = partial(_mark_absent, students=students, is_absent=is_absent)

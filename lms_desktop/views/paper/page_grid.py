@@ -150,9 +150,9 @@ class PageGrid(QTableView):
             self.groups = groups
             self._lay_out()
 
-    def select_pages(self, pages: Collection[int], current: int | None = None) -> None:
-        """Select these pages, and scroll to the `current` one or else to the first."""
-        self._select(pages, current)
+    def select_pages(self, pages: Collection[int]) -> None:
+        """Select these pages, and scroll to the first."""
+        self._select(pages, None)
         self.scrollTo(self.currentIndex())
 
     def _select(self, pages: Collection[int], current: int | None) -> None:

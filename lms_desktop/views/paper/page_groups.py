@@ -65,7 +65,6 @@ class PageGroup:
     tiles: tuple[PageTile, ...]
     student: int = UNASSIGNED
     is_stack: bool = False
-    is_discarded: bool = False
 
     @property
     def page_ids(self) -> list[int]:
@@ -105,7 +104,7 @@ def group_pages(review: PileReview) -> list[PageGroup]:
             groups.append(PageGroup(names[student.student], status, tone, tiles, student.student))
     if review.pile.discarded:
         tiles = _tiles(review.pile.discarded, review)
-        groups.append(PageGroup(_("Discarded"), _("In no script"), "muted", tiles, is_discarded=True))
+        groups.append(PageGroup(_("Discarded"), _("In no script"), "muted", tiles))
     return groups
 
 

@@ -71,7 +71,7 @@ _REMEDIES = {
     _Kind.OTHER_COPY: ("assign", "attach", "discard"),
     _Kind.TOO_LONG: ("show",),
     _Kind.ABSENT_WITH_PAGES: ("present", "assign"),
-    _Kind.MISSING: ("rescan", "accept"),
+    _Kind.MISSING: ("rescan", "accept", "accept_all"),
     _Kind.BLANK: ("discard", "discard_blank", "attach"),
     _Kind.NO_SCRIPT: ("absent", "all_absent", "rescan"),
     _Kind.ABSENT: ("present",),
@@ -228,13 +228,13 @@ class ReviewTab(QWidget):
             "present": _Remedy(_("Mark present"), partial(editor.mark_absent, students, is_absent=False)),
         }
         if issue.code is not None:
-            accept = partial(editor.accept_missing, issue.student, issue.code)
+            accept = partial(editor.accept_missing, {issue.student: issue.code})
             remedies["accept"] = _Remedy(_("Accept as missing"), accept)
         if not editor.review.pile.runs:
             del remedies["identify"]
-        return remedies | self._bulk_remedies()
+        return remedies | self._bulk_remedies(issue)
 
-    def _bulk_remedies(self) -> dict[str, _Remedy]:
+    def _bulk_remedies(self, selected: PileIssue) -> dict[str, _Remedy]:
         editor = self._editor
         blank = [issue.page_ids[0] for issue in editor.review.issues_of(_Kind.BLANK)]
         remaining = [issue.student for issue in editor.review.issues_of(_Kind.NO_SCRIPT) if issue.is_open]
@@ -248,6 +248,16 @@ class ReviewTab(QWidget):
                 "Mark {n} remaining student absent", "Mark all {n} remaining students absent", count
             )
             remedies["all_absent"] = _Remedy(text.format(n=count), partial(editor.mark_absent, remaining))
+        if selected.code is not None:
+            number = selected.code.page
+            missing = editor.review.missing_pages(number)
+            if len(missing) > 1:
+                text = ngettext(
+                    "Accept page {number} as missing for {n} student",
+                    "Accept page {number} as missing for all {n} students",
+                    len(missing),
+                ).format(number=number, n=len(missing))
+                remedies["accept_all"] = _Remedy(text, partial(editor.accept_missing, missing))
         return remedies
 
     def _preview(self, issue: PileIssue) -> ScanPreview:

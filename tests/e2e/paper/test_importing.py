@@ -27,36 +27,34 @@ def write_pdf(path: Path, page_count: int) -> Path:
     return path
 
 
-async def import_pairs(room: PaperRoom, *paths: Path) -> ScanImportReport:
-    return await import_scans(
-        room.teacher, paths, course=room.course, assignment=room.assignment, pages_per_student=2
-    )
+async def import_files(room: PaperRoom, *paths: Path) -> ScanImportReport:
+    return await import_scans(room.teacher, paths, course=room.course, assignment=room.assignment)
 
 
-def stack_sources(pile: Pile) -> list[list[tuple[str, int]]]:
-    return [[(page.scan.file_name, page.scan.index) for page in stack] for stack in pile.stacks]
+def unassigned_sources(pile: Pile) -> list[tuple[str, int]]:
+    return [(page.scan.file_name, page.scan.index) for stack in pile.stacks for page in stack]
 
 
 @async_test
-async def test_files_are_split_in_order_and_bad_ones_are_reported(room: PaperRoom, tmp_path: Path) -> None:
+async def test_files_are_imported_in_order_and_bad_ones_are_reported(room: PaperRoom, tmp_path: Path) -> None:
     scan = write_pdf(tmp_path / "scan.pdf", 3)
     photo = tmp_path / "photo.jpg"
     photo.write_bytes(page_jpeg(9))
     damaged = tmp_path / "damaged.pdf"
     damaged.write_bytes(b"%PDF-1.7\n")
 
-    report = await import_pairs(room, scan, damaged, tmp_path / "gone.pdf", scan, photo)
+    report = await import_files(room, scan, damaged, tmp_path / "gone.pdf", scan, photo)
     assert (report.added, report.known) == (4, 3)
     assert [error.location for error in report.failed] == ["damaged.pdf", "gone.pdf"]
     pile = await room.pile()
-    assert stack_sources(pile) == [[("scan.pdf", 0), ("scan.pdf", 1)], [("scan.pdf", 2), ("photo.jpg", 0)]]
+    assert unassigned_sources(pile) == [("scan.pdf", 0), ("scan.pdf", 1), ("scan.pdf", 2), ("photo.jpg", 0)]
     page = pile.stacks[0][0]
     thumbnail = Image.open(BytesIO(await read_blob(room.teacher, page.scan.thumbnail)))
     assert thumbnail.height < Image.open(BytesIO(await read_blob(room.teacher, page.scan.blob))).height
 
 
 @async_test
-async def test_a_damaged_page_is_reported_and_keeps_its_place_in_the_split(
+async def test_a_damaged_page_is_reported_and_the_others_are_imported(
     room: PaperRoom, tmp_path: Path
 ) -> None:
     scan = write_pdf(tmp_path / "scan.pdf", 4)
@@ -64,9 +62,9 @@ async def test_a_damaged_page_is_reported_and_keeps_its_place_in_the_split(
     second_page = re.findall(rb"\d+ 0 R", data[data.index(b"/Kids") :])[1]
     scan.write_bytes(data.replace(b" " + second_page, b" 0 0 R"))
 
-    report = await import_pairs(room, scan)
+    report = await import_files(room, scan)
     assert (report.added, report.unreadable) == (3, [("scan.pdf", 2)])
-    assert stack_sources(await room.pile()) == [[("scan.pdf", 0)], [("scan.pdf", 2), ("scan.pdf", 3)]]
+    assert unassigned_sources(await room.pile()) == [("scan.pdf", 0), ("scan.pdf", 2), ("scan.pdf", 3)]
 
 
 @pytest.mark.slow
@@ -76,11 +74,11 @@ async def test_a_thousand_pages_add_little_to_the_log(room: PaperRoom, tmp_path:
     blank = Image.new("L", (60, 85), "white")
     blank.save(scan, "PDF", save_all=True, append_images=999 * [blank])
     before = (await room.teacher.status()).applied
-    assert (await import_pairs(room, scan)).added == 1_000
-    assert len((await room.pile()).stacks) == 500
+    assert (await import_files(room, scan)).added == 1_000
+    assert len((await room.pile()).pages) == 1_000
     rows = await room.teacher.query(list_records, StoredScan.TYPE, 0, room.course)
     assert max(len(row.ciphertext) for row in rows) < 1_200
-    assert (await import_pairs(room, scan)).known == 1_000
+    assert (await import_files(room, scan)).known == 1_000
     assert (await room.teacher.status()).applied - before < 2_020
 
 
@@ -95,12 +93,7 @@ async def test_an_interrupted_import_continues_without_duplicates(room: PaperRoo
 
     task = asyncio.create_task(
         import_scans(
-            teacher,
-            [scan],
-            course=room.course,
-            assignment=room.assignment,
-            pages_per_student=2,
-            on_progress=cancel_after_three,
+            teacher, [scan], course=room.course, assignment=room.assignment, on_progress=cancel_after_three
         )
     )
     with pytest.raises(asyncio.CancelledError):
@@ -116,9 +109,9 @@ async def test_an_interrupted_import_continues_without_duplicates(room: PaperRoo
     pile = await arranging.discard_pages(teacher, pile, [second])
     await arranging.confirm_scripts(teacher, pile)
 
-    report = await import_pairs(room, scan.rename(tmp_path / "new.pdf"))
+    report = await import_files(room, scan.rename(tmp_path / "new.pdf"))
     assert (report.added, report.known) == (3, 3)
     pile = await room.pile()
-    assert stack_sources(pile) == [[("scan.pdf", 2), ("new.pdf", 3)], [("new.pdf", 4), ("new.pdf", 5)]]
+    assert unassigned_sources(pile) == [("scan.pdf", 2), ("new.pdf", 3), ("new.pdf", 4), ("new.pdf", 5)]
     assert [page.id for page in pile.discarded] == [second]
     assert await room.scripts() == {room.mia: [first]}

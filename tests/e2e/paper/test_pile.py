@@ -30,12 +30,10 @@ async def test_a_shuffled_pile_counts_only_once_its_problems_are_resolved(room: 
     assert problems(pile, room.yusuf) == [ScriptProblemKind.MISSING]
     assert await read_blob(teacher, pile.pages[mia_1].scan.thumbnail) == page_jpeg(mia_1)
     pile = await arranging.confirm_scripts(teacher, pile)
-    with pytest.raises(InvalidInputError, match="pages to review"):
-        await arranging.confirm_scripts(teacher, pile, room.yusuf)
     assert await room.scripts() == {}
 
     pile = await arranging.choose_scan(teacher, pile, mia_2)
-    pile = await arranging.accept_missing(teacher, pile, room.yusuf, PageCode(RUN, 2, 2))
+    pile = await arranging.accept_missing(teacher, pile, {room.yusuf: PageCode(RUN, 2, 2)})
     assert await room.scripts() == {}
     pile = await arranging.confirm_scripts(teacher, pile)
     assert await room.scripts() == {room.mia: [mia_1, mia_2], room.yusuf: [yusuf_1]}
@@ -168,11 +166,11 @@ async def test_two_teachers_neither_lose_nor_duplicate_a_page(room: PaperRoom) -
     stale = await arranging.assign_pages(teacher, pile, [third], room.yusuf)
 
     moved = await arranging.assign_pages(colleague, await room.pile(colleague), [second], room.yusuf)
-    await arranging.confirm_scripts(colleague, moved, room.yusuf)
+    await arranging.confirm_scripts(colleague, moved)
     with pytest.raises(CommandRejectedError) as rejection:
-        await arranging.confirm_scripts(teacher, stale, room.mia)
+        await arranging.confirm_scripts(teacher, stale)
     assert rejection.value.code == Outcome.PAGE_MOVED
-    assert await room.scripts() == {room.yusuf: [third, second]}
+    assert await room.scripts() == {room.mia: [first], room.yusuf: [third, second]}
 
     pile = await arranging.rotate_pages(teacher, stale, [second], 1)
     assert (page_ids(pile, room.mia), page_ids(pile, room.yusuf)) == ([first], [third, second])

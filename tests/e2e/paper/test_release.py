@@ -158,7 +158,7 @@ async def test_only_other_pages_question_a_draft(room: GradingRoom) -> None:
 async def test_the_preview_warns_of_unconfirmed_missing_and_unassigned_pages(room: GradingRoom) -> None:
     await room.print()
     pile, _pages = await room.scan(read_as(1, 1), read_as(2, 1), None)
-    pile = await arranging.accept_missing(room.teacher, pile, room.yusuf, PageCode(RUN, 2, 2))
+    pile = await arranging.accept_missing(room.teacher, pile, {room.yusuf: PageCode(RUN, 2, 2)})
     await arranging.confirm_scripts(room.teacher, pile)
     await room.grade()
     await room.grade(student=room.yusuf)

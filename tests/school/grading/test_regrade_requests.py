@@ -55,6 +55,7 @@ def test_work_on_paper_accepts_requests_for_days_after_each_release_until_staff_
     bo = classroom.bo
     assert world.reject(ann, request(ann, 1)) is Outcome.NOT_RELEASED
     release(ann)
+    assert world.reject(bo, request(ann, 1)) is Outcome.NOT_OWNER
     world.now += (PAPER_WINDOW_DAYS - 1) * DAY
     world.accept(ann, request(ann, 1))
     release(bo)

@@ -473,7 +473,7 @@ class Story:
         )
         pile = await arranging.discard_pages(staff, pile, [stray])
         pile = await arranging.delete_pages(staff, pile, [stray])
-        pile = await arranging.accept_missing(staff, pile, student, PageCode(RUN, 1, 2))
+        pile = await arranging.accept_missing(staff, pile, {student: PageCode(RUN, 1, 2)})
         await arranging.confirm_scripts(staff, pile)
 
     async def _score_script(self) -> None:

@@ -333,6 +333,22 @@ def test_every_problem_of_a_printed_pile_has_a_remedy(sorter: Sorter) -> None:
     assert sorter.pile().students[mia].is_confirmed
 
 
+def test_a_page_is_accepted_as_missing_for_everyone_who_lacks_it(sorter: Sorter) -> None:
+    sorter.print_copies()
+    first, second, _back = sorter.scan(read_as(1, 1), read_as(2, 1), read_as(3, 2))
+    sorter.open()
+    sorter.remedy(PileIssueKind.MISSING, "accept_all")
+    assert sorter.last_message() == "2 pages accepted as missing"
+    sorter.actor.press("scripts.undo")
+    assert sorter.issues() == 3 * ["MISSING"]
+
+    sorter.remedy(PileIssueKind.MISSING, "accept_all")
+    assert sorter.issues() == ["MISSING"]
+    assert "as missing for" not in sorter.actor.visible_text()
+    sorter.actor.press("scripts.confirm")
+    assert sorter.scripts() == [[first], [second], None]
+
+
 def test_an_unknown_page_is_shown_whole_with_the_owner_of_the_page_before(sorter: Sorter) -> None:
     actor = sorter.actor
     sorter.print_copies()

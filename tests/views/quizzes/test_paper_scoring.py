@@ -234,9 +234,24 @@ def test_a_grader_sees_all_of_a_tall_answer_and_the_extra_sheet(set_quiz: Callab
     omar.settle()
     assert omar.page.scroll_area.verticalScrollBar().maximum() == 0
     assert "This script has 1 extra page." in omar.visible_text()
+    assert "Extra room" not in omar.visible_text()
     omar.press("written.whole_page")
     omar.wait_until(lambda: crop.pictures)
     assert [picture.width() > picture.height() for picture in crop.pictures] == [False, True]
+
+
+def test_a_grader_is_told_of_the_printed_extra_room(set_quiz: Callable[..., Teacher]) -> None:
+    teacher = set_quiz("essay")
+    omar = teacher.actor
+    script = teacher.scan(0, {})
+    (front,) = script.pages
+    back = replace(front, id=front.id + 1, printed=replace(front.printed, written=()))
+    double_sided = replace(script, pages=(front, back))
+    omar.run(store_script(omar.window.session, teacher.quiz, teacher.rows[0].student, double_sided))
+    teacher.open("written_answers")
+    assert "such as “Extra room”" in omar.visible_text()
+    omar.press("written.whole_page")
+    omar.wait_until(lambda: len(omar.page.crop.pictures) == 2)
 
 
 def test_a_misread_is_corrected_from_the_students_answers(set_quiz: Callable[..., Teacher]) -> None:

@@ -41,9 +41,7 @@ def scanned_pages(script: Script, regions: Sequence[PageRegion]) -> list[ScriptP
 
 def extra_pages(script: Script) -> list[ScriptPage]:
     """Return the first pages on which any answer may continue: extra sheets, and printed extra room."""
-    pages = [
-        page for page in script.pages if not (page.printed and (page.printed.bubbles or page.printed.written))
-    ]
+    pages = [page for page in script.pages if page.printed is None or not page.printed.has_answer_spaces]
     return pages[:MAX_EXTRA_PAGES]
 
 

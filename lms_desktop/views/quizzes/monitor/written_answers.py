@@ -114,6 +114,13 @@ class WrittenAnswersPage(CropQueuePage[ResponseMark]):
                 count,
             )
             self._notes.addWidget(Banner(text.format(n=count), "warning"))
+        # The reading does not say whether anyone wrote there.
+        if any(page.printed and not page.printed.has_answer_spaces for page in question.script.pages):
+            text = _(
+                "This script has a page without answer spaces, such as “Extra room”. "
+                "Choose Whole page, and scroll down to check it for writing."
+            )
+            self._notes.addWidget(Banner(text))
 
     def show_progress(self) -> None:
         titles = {_item(crop): self.results.key.items[_item(crop)].title for crop in self.crops}
