@@ -15,11 +15,11 @@ JPEG_QUALITY: Final = 70
 THUMBNAIL_SIDE: Final = 320
 
 
-def encode_jpeg(image: Image.Image, quality: int = JPEG_QUALITY) -> bytes:
+def encode_jpeg(image: Image.Image) -> bytes:
     """Encode an "L" or "RGB" image without its metadata, such as where a photo was taken."""
     image.info.clear()
     output = io.BytesIO()
-    image.save(output, "JPEG", quality=quality)
+    image.save(output, "JPEG", quality=JPEG_QUALITY)
     return output.getvalue()
 
 

@@ -1,7 +1,4 @@
-"""Thumbnails and PDFs of scanned pages' JPEGs. Each function blocks, so call it in a thread.
-
-They share one limited subprocess, because starting one takes longer than a thumbnail.
-"""
+"""Makes PDFs of scanned pages' JPEGs, in one shared, limited subprocess, because starting one is slow."""
 
 import threading
 from collections.abc import Sequence
@@ -11,17 +8,12 @@ from typing import Final
 
 import msgspec
 
-from lms_desktop.documents.paper.scan_messages import (
-    ComposeRequest,
-    PageImage,
-    PageImageRequest,
-    ThumbnailRequest,
-)
+from lms_desktop.documents.paper.scan_messages import ComposeRequest, PageImage
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
 
-__all__ = ["PageImage", "compose_pdf", "make_thumbnail"]
+__all__ = ["PageImage", "compose_pdf"]
 
 PAGE_IMAGE_LIMITS: Final = ResourceLimits(seconds=20.0, memory=1_000_000_000)
 
@@ -29,25 +21,12 @@ _lock = threading.Lock()
 
 
 def compose_pdf(pages: Sequence[PageImage]) -> bytes:
-    """Return a PDF with one page for each JPEG, which is not encoded again.
+    """Return a PDF with one page for each JPEG, which is not encoded again. Blocks.
 
     Raises:
         UserFacingError: An image is damaged, or there are none.
     """
-    return _call(ComposeRequest(tuple(pages)))
-
-
-def make_thumbnail(jpeg: bytes) -> bytes:
-    """Return a JPEG like `ScannedPage.thumbnail`. Raises `UserFacingError` if the image is damaged."""
-    return _call(ThumbnailRequest(jpeg))
-
-
-@cache
-def _shared_process() -> LimitedProcess:
-    return LimitedProcess("readscan", PAGE_IMAGE_LIMITS)
-
-
-def _call(request: PageImageRequest) -> bytes:
+    request = ComposeRequest(tuple(pages))
     result: bytes | None = None
     with _lock:
         if not _shared_process().is_alive:
@@ -58,3 +37,8 @@ def _call(request: PageImageRequest) -> bytes:
     if result is None:
         raise UserFacingError(_("A scanned page cannot be shown"), hint=_("It needs to be scanned again."))
     return result
+
+
+@cache
+def _shared_process() -> LimitedProcess:
+    return LimitedProcess("readscan", PAGE_IMAGE_LIMITS)

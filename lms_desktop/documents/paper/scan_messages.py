@@ -60,11 +60,4 @@ class ComposeRequest(msgspec.Struct, tag=True):
     pages: tuple[PageImage, ...]
 
 
-class ThumbnailRequest(msgspec.Struct, tag=True):
-    """Shrink a page. The response is a JPEG."""
-
-    jpeg: bytes
-
-
-PageImageRequest = ComposeRequest | ThumbnailRequest
-ScanRequest = AppendScanRequest | OpenScanRequest | UseLayoutsRequest | ReadPageRequest
+ScanRequest = AppendScanRequest | OpenScanRequest | UseLayoutsRequest | ReadPageRequest | ComposeRequest

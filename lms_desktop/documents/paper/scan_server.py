@@ -10,17 +10,15 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from lms_desktop.assessment.paper.layout import PrintLayout
-from lms_desktop.documents.paper.jpeg_pages import jpegs_to_pdf, shrink_jpeg
+from lms_desktop.documents.paper.jpeg_pages import jpegs_to_pdf
 from lms_desktop.documents.paper.scan_messages import (
     AppendScanRequest,
     ComposeRequest,
     OpenScanRequest,
-    PageImageRequest,
     ReadPageRequest,
     ReadPageResult,
     ScanProblem,
     ScanRequest,
-    ThumbnailRequest,
     UseLayoutsRequest,
 )
 from lms_desktop.system.pipe_server import serve_requests
@@ -46,14 +44,14 @@ class ScanServer:
 
     def respond(self, message: bytes) -> bytes:
         """Return the encoded response to an encoded request."""
-        request = msgspec.msgpack.decode(message, type=ScanRequest | PageImageRequest)
+        request = msgspec.msgpack.decode(message, type=ScanRequest)
         try:
             response = self._handle(request)
         except Exception:  # a damaged file can make a decoder raise anything
             response = None
         return msgspec.msgpack.encode(response)
 
-    def _handle(self, request: ScanRequest | PageImageRequest) -> object:
+    def _handle(self, request: ScanRequest) -> object:
         match request:
             case AppendScanRequest(data):
                 self._file.write(data)
@@ -65,8 +63,6 @@ class ScanServer:
                 return self._read(index)
             case ComposeRequest(pages):
                 return jpegs_to_pdf(pages)
-            case ThumbnailRequest(jpeg):
-                return shrink_jpeg(jpeg)
         return None
 
     def _open(self) -> int | ScanProblem:

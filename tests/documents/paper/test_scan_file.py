@@ -16,7 +16,7 @@ from PIL import ExifTags, Image, ImageDraw, ImageFilter, ImageOps
 
 from lms_desktop.assessment.paper.layout import Box, PrintLayout
 from lms_desktop.assessment.paper.readings import BubbleReading, PageProblem
-from lms_desktop.documents.paper.page_images import PageImage, compose_pdf, make_thumbnail
+from lms_desktop.documents.paper.page_images import PageImage, compose_pdf
 from lms_desktop.documents.paper.printing import PrintedTest
 from lms_desktop.documents.paper.scan_file import MAX_SCAN_PAGES, ScanFile, ScannedPage
 from lms_desktop.errors import UserFacingError
@@ -363,5 +363,5 @@ def test_composing_keeps_each_jpeg_with_its_size_and_rotation() -> None:
 
 def test_a_damaged_image_is_reported_and_the_next_one_is_shown() -> None:
     with pytest.raises(UserFacingError, match="cannot be shown"):
-        make_thumbnail(b"not a JPEG")
-    assert decode(make_thumbnail(image_file(Image.new("L", A4)))).size == (226, 320)
+        compose_pdf([PageImage(b"not a JPEG")])
+    assert compose_pdf([PageImage(image_file(Image.new("L", A4)))]).startswith(b"%PDF")
