@@ -18,7 +18,7 @@ async def returned_script_screens(camera: Camera, school: DemoSchool) -> None:
     window = open_window(school, "A", camera.size)
     await sign_in(school, window, "zofia")
     await camera.capture_page("paper-grade", window, Route("assignment", quiz.assignment, quiz.title))
-    await camera.capture_page("paper-answers", window, Route("quiz_review", quiz.assignment, quiz.title))
+    await camera.capture_page("paper-own-answers", window, Route("quiz_review", quiz.assignment, quiz.title))
     (request,) = window.findChildren(QPushButton, "quiz_review.regrade.1")
     request.click()
     await camera.capture_open_dialog("paper-regrade-request", window, "regrade_request")
