@@ -144,10 +144,13 @@ async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> No
     await capture.capture_demo_launcher(inspector, school)
     await capture.capture_attempt(inspector, school)
     await capture.quiz_result_screens(inspector, school)
+    await capture.returned_script_screens(inspector, school)
     await capture.paper_scoring_screens(inspector, school)
     await capture.discussion_screens(inspector, school)
-    await capture.paper_pile_screens(inspector, school)
+    await capture.script_grading_screens(inspector, school)
     await capture.report_card_screens(inspector, school)
+    await capture.paper_printing_screens(inspector, school)
+    await capture.paper_pile_screens(inspector, school)
 
 
 @pytest.mark.usefixtures("cluster", "tutor_host")

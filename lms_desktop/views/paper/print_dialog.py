@@ -141,7 +141,7 @@ class PrintTestDialog(Dialog):
 
     def __init__(self, parent: QWidget, context: PageContext, source: PrintSource) -> None:
         title = _("Print “{title}”").format(title=source.row.content.title)
-        super().__init__(parent, "print_test", title, _("&Print ..."), context.messages, width=1040)
+        super().__init__(parent, "print_test", title, _("Print ..."), context.messages, width=1040)
         self._context = context
         self._source = source
         self._pdf = b""

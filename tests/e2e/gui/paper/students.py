@@ -123,7 +123,7 @@ def _fill_in(sheet: Sheet, printed: PrintedPage, text: pypdfium2.PdfTextPage) ->
         sheet.answers[group.question] = Answer(question, chosen, letters)
     for area in printed.written:
         essay = random.Random(sheet.name).choice(list(ESSAY_POINTS))
-        _write(sheet, printed, (area.crop.left + 200, area.crop.top + 100), essay)
+        _write(sheet, printed, (area.crop.left + 200, area.crop.top + 330), essay)
         sheet.essays[area.question] = essay
 
 
