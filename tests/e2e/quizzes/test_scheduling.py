@@ -176,7 +176,8 @@ def test_edited_quiz_keeps_its_place_category_audience_and_extensions(
         await publishing.edit_quiz_settings(staff, quiz, QuizSettings(attempts=2))
 
         restored = await unpublish(bank)
-        assert restored == replace(draft, plan=replace(draft.plan, settings=QuizSettings(attempts=2)))
+        edited_plan = replace(draft.plan, settings=QuizSettings(attempts=2))
+        assert restored == replace(draft, plan=edited_plan, was_readable=True)
         assert (await load_plan(mia, bank.course)).find(SLOT) is None
         await bank.change({next(iter(bank.items)): AMMONIA})
         await save_quiz_draft(bank, SLOT, restored)
@@ -263,7 +264,7 @@ def test_started_quiz_stays_published_and_leaves_no_rejection_in_the_inbox(class
         with pytest.raises(InvalidInputError, match="has started"):
             await unpublish(bank)
         with (
-            patch("lms_desktop.client.coursework.unpublishing._has_started", return_value=False),
+            patch("lms_desktop.client.coursework.unpublishing.has_started", return_value=False),
             pytest.raises(CommandRejectedError, match="student activity"),
         ):
             await unpublish(bank)
