@@ -299,7 +299,7 @@ def test_returned_work_adds_nothing_to_the_copies_or_above_them(classroom: Class
             order = ["View grade", "Instructions", "Resubmit assignment", "asked you to revise", "18 of 20"]
             assert sorted(order, key=tab.root.text.index) == order
             await tab.open("grades")
-            text = await tab.follow("18")
+            text = await tab.follow("18 / 20")
             assert text.index("18 of 20") < text.index("Instructions")
 
     with_phone(classroom, scenario)
