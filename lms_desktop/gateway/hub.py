@@ -138,6 +138,7 @@ class Hub:
         require(failures.take(), Refusal.BUSY)
         async with self._pairings:
             response = await self._upstream.node.call(request)
+        self.admission.invalidate(Changes.PEOPLE.value)  # The browser may sign in before the event arrives.
         failures.charge(-1)
         return response
 

@@ -20,12 +20,13 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.gateway.limits import GatewayLimits
 from lms_desktop.gateway.server import run_gateway
-from lms_desktop.protocol.gateway import API_PATH
+from lms_desktop.protocol.gateway import API_PATH, Refusal
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.home_access.settings import AccessSettings, DeviceKind
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom
+from tests.support.polling import eventually
 
 
 @dataclass
@@ -124,7 +125,17 @@ class Home:
         await student.link.call(CatchUp())
         await grant_device(student, device, DeviceKind.BROWSER, "Phone")
         await self.admin.link.call(CatchUp())
-        return await self.sign_in(device)
+        return await eventually(lambda: self._sign_in_if_paired(device))
+
+    async def _sign_in_if_paired(self, device: DeviceKey) -> Session | None:
+        """The gateway learns of a grant that it did not deliver from an event, which can be late."""
+        try:
+            return await self.sign_in(device)
+        except NodeRequestError as error:
+            if error.code != Refusal.NOT_PAIRED:
+                raise
+        await self.links.pop().close()
+        return None
 
     async def sign_in(self, device: DeviceKey) -> Session:
         link = self.link(device)

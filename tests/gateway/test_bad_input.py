@@ -19,6 +19,7 @@ from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.proctoring import end_sitting, start_sitting
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.tutor import tutor
+from lms_desktop.gateway.hub import Hub
 from lms_desktop.gateway.limits import DAY_S, MAX_FRAME_BYTES, GatewayLimits, Rate
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import API_PATH, Challenge, Refusal, SignIn
@@ -92,6 +93,26 @@ def test_only_a_paired_browser_with_a_fresh_proof_signs_in(classroom: Classroom)
             await save_access_settings(admin, replace(settings, school_sign_in=True))
             await grant_device(student, other, DeviceKind.SCHOOL_ACCOUNT, "Home folder")
             assert await refusal_of(sign_in(home, other)) == Refusal.NOT_PAIRED
+
+    asyncio.run(scenario())
+
+
+def test_a_browser_signs_in_before_the_gateway_is_told_of_its_grant(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def scenario() -> None:
+        student = classroom.students[0]
+        async with open_home(classroom) as home:
+
+            async def call(request: Request[ResponseT]) -> ResponseT:
+                async with open_connection(home.open_socket, WAIT_S) as (socket, _challenge):
+                    return await answer_challenge(socket, request, WAIT_S)
+
+            await home.pair(student)
+            monkeypatch.setattr(Hub, "_on_event", lambda _hub, _event: None)
+            code = (await offer_pairing(student, label="Tablet")).url.partition("#pair=")[2]
+            device = await claim_pairing(code, student.cluster_id, call)
+            assert (await home.sign_in(device)).person == student.person
 
     asyncio.run(scenario())
 
