@@ -3,8 +3,9 @@
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable
-from typing import TypeVar
+from typing import ParamSpec, TypeVar
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 
@@ -22,6 +23,21 @@ async def run_concurrently(items: Iterable[T], action: Callable[[T], Awaitable[N
                 group.create_task(run(item))
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from errors
+
+
+async def finish_in_thread(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
+    """Like `asyncio.to_thread`, but a cancellation is raised only once `function` has returned.
+
+    A thread cannot be interrupted. Use this for a short write that the caller's cleanup must not overtake.
+    """
+    task = asyncio.create_task(asyncio.to_thread(function, *args, **kwargs))
+    try:
+        return await asyncio.shield(task)
+    except asyncio.CancelledError:
+        while not task.done():
+            with contextlib.suppress(asyncio.CancelledError, Exception):
+                await asyncio.shield(task)
+        raise
 
 
 async def sleep_unless(event: asyncio.Event, seconds: float) -> None:

@@ -1,10 +1,11 @@
 """Save stored files to disk. Each is written atomically, and never outside the chosen folder."""
 
-import asyncio
 import contextlib
 import os
 from pathlib import Path, PurePosixPath
+from typing import BinaryIO
 
+from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files.blobs import FileEntry, Progress, StoredFiles
 from lms_desktop.client.files.file_names import MAX_SAVED_PATH_BYTES, portable_name, portable_paths
@@ -24,18 +25,21 @@ async def save_all(stored: StoredFiles, folder: Path) -> Path:
 
     Raises the same errors as `save_file`.
     """
-    folder = await asyncio.to_thread(create_unique_folder, folder)
+    created: list[Path] = []  # filled by the thread, whose result a cancellation would discard
     try:
+        await finish_in_thread(lambda: created.append(create_unique_folder(folder)))
+        folder = created[0]
         for file, relative_path in zip(
-            stored.files, await asyncio.to_thread(safe_relative_paths, stored.files), strict=True
+            stored.files, await finish_in_thread(safe_relative_paths, stored.files), strict=True
         ):
             await save_file(stored, file, folder, relative_path)
             if file.executable:
-                await asyncio.to_thread(_make_executable, folder / relative_path)
+                await finish_in_thread(_make_executable, folder / relative_path)
         for relative_path in portable_paths(stored.empty_folders):
-            await asyncio.to_thread(_make_folders, folder, PurePosixPath(relative_path))
+            await finish_in_thread(_make_folders, folder, PurePosixPath(relative_path))
     except BaseException:
-        await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
+        if created:
+            await finish_in_thread(remove_folder, created[0], ignore_errors=True)
         raise
     return folder
 
@@ -50,7 +54,7 @@ async def copy_for_upload(
     copies = []
     done = 0
     total = sum(file.size for file in files)
-    for file, relative_path in zip(files, await asyncio.to_thread(safe_relative_paths, files), strict=True):
+    for file, relative_path in zip(files, await finish_in_thread(safe_relative_paths, files), strict=True):
         await save_file(stored, file, folder, relative_path)
         warning = _("The file is damaged. Save or copy it again.") if file.damaged else ""
         copies.append(
@@ -76,20 +80,22 @@ async def save_file(stored: StoredFiles, file: FileEntry, folder: Path, relative
         FileWriteError: The file cannot be written.
     """
     if file.size <= PLAIN_CHUNK_BYTES:  # one thread hop, since a project can have thousands of these
-        await asyncio.to_thread(save_bytes, folder, relative_path, await stored.read(file))
+        await finish_in_thread(save_bytes, folder, relative_path, await stored.read(file))
         return
-    writer = await asyncio.to_thread(_AtomicWriter, folder, relative_path)
+    writer = _AtomicWriter(folder, relative_path)
     try:
+        await finish_in_thread(writer.open)
         async for chunk in stored.stream(file):
-            await asyncio.to_thread(writer.write, chunk)
-        await asyncio.to_thread(writer.finish)
+            await finish_in_thread(writer.write, chunk)
+        await finish_in_thread(writer.finish)
     finally:
-        await asyncio.to_thread(writer.close)
+        await finish_in_thread(writer.close)
 
 
 def save_bytes(folder: Path, relative_path: str, data: bytes) -> None:
     """Write a file atomically, without following links. It blocks, and raises `FileWriteError`."""
     with contextlib.closing(_AtomicWriter(folder, relative_path)) as writer:
+        writer.open()
         writer.write(data)
         writer.finish()
 
@@ -136,23 +142,30 @@ class _AtomicWriter:
     """Writes to a temporary file and renames it on `finish`. All methods block."""
 
     def __init__(self, folder: Path, relative_path: str) -> None:
-        _make_folders(folder, PurePosixPath(relative_path).parent)
-        self._path = path = folder / relative_path
-        self._part = path.with_name(path.name + _PARTIAL_SUFFIX)
+        self._folder = folder
+        self._subfolder = PurePosixPath(relative_path).parent
+        self._path = folder / relative_path
+        self._part = self._path.with_name(self._path.name + _PARTIAL_SUFFIX)
+        self._file: BinaryIO | None = None
+
+    def open(self) -> None:
+        _make_folders(self._folder, self._subfolder)
         try:
             remove(self._part, missing_ok=True)
             # Exclusive creation does not follow links or overwrite.
             self._file = self._part.open("xb")
         except OSError as error:
-            raise file_write_error(path, error) from error
+            raise file_write_error(self._path, error) from error
 
     def write(self, chunk: bytes) -> None:
+        assert self._file is not None
         try:
             self._file.write(chunk)
         except OSError as error:
             raise file_write_error(self._path, error) from error
 
     def finish(self) -> None:
+        assert self._file is not None
         try:
             self._file.close()
             replace(self._part, self._path)
@@ -161,8 +174,11 @@ class _AtomicWriter:
 
     def close(self) -> None:
         """Remove the temporary file if it still exists."""
+        if self._file is None:
+            return
         with contextlib.suppress(OSError):
             self._file.close()
+        with contextlib.suppress(OSError):
             remove(self._part, missing_ok=True)
 
 

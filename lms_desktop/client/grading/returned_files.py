@@ -26,7 +26,7 @@ from pathlib import Path, PurePosixPath
 
 from msgspec import structs
 
-from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.concurrency import finish_in_thread, run_concurrently
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.encryption import GRADE_FILE, FeedbackFiles, GradeContent
 from lms_desktop.client.errors import CannotDecryptError, ClientError, InvalidFileError, NodeUnreachableError
@@ -442,7 +442,7 @@ async def _inspect_file(
         return line
     try:
         earlier = _returned_hash(line.student, match.name)
-        if not await asyncio.to_thread(
+        if not await finish_in_thread(
             _extract_if_new, source, entry, destination, hashes.get(line.student.student, set()), earlier
         ):
             note = _("Identical to a file already submitted or returned.")

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
+from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.errors import CannotDecryptError, NodeUnreachableError, SignedOutError
 from lms_desktop.client.files.download import create_unique_folder, save_bytes
 from lms_desktop.client.files.file_names import portable_name, portable_paths
@@ -45,7 +46,7 @@ async def download_scripts(
         except UserFacingError as error:
             failed.append((row.name, str(error)))
         else:
-            await asyncio.to_thread(save_bytes, target, name, pdf)
+            await finish_in_thread(save_bytes, target, name, pdf)
         on_progress(DownloadProgress(done, len(rows), row.name))
     missing = sum(not (row.has_script or row.exempt) for row in grading_list.rows)
     return DownloadResult(target, len(rows) - len(failed), 0, 0, missing, tuple(failed))

@@ -2,13 +2,12 @@
 
 import asyncio
 import zipfile
-from collections.abc import Callable
-from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.courses.copy import load_course_records
 from lms_desktop.client.courses.drafts import Content, Draft, get_solved_assignment, list_drafts
 from lms_desktop.client.courses.images import read_image
@@ -61,21 +60,17 @@ async def export_course(
         raise InvalidInputError(_("Only the course's instructors can export it."))
     partial = path.with_name(f"{path.name}.part")
     try:
-        archive = await asyncio.to_thread(
-            zipfile.ZipFile, partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1
-        )
-        with ThreadPoolExecutor(1) as disk:  # One thread, so that a cancelled write ends before the close.
-            exporter = _Exporter(session, plan, archive, disk)
-            try:
-                report = await exporter.run(on_progress)
-            finally:
-                await exporter.on_disk(archive.close)
-        await asyncio.to_thread(filesystem.replace, partial, path)
+        archive = await finish_in_thread(zipfile.ZipFile, partial, "w", zipfile.ZIP_DEFLATED, compresslevel=1)
+        try:
+            report = await _Exporter(session, plan, archive).run(on_progress)
+        finally:
+            await finish_in_thread(archive.close)
+        await finish_in_thread(filesystem.replace, partial, path)
     except OSError as error:
         raise file_write_error(path, error) from error
     finally:
         with suppress(OSError):
-            await asyncio.to_thread(filesystem.remove, partial, missing_ok=True)
+            await finish_in_thread(filesystem.remove, partial, missing_ok=True)
     return report
 
 
@@ -94,12 +89,11 @@ def _without_selection(item: CourseItem) -> CourseItem:
 
 
 class _Exporter:
-    def __init__(self, session: Session, plan: Plan, archive: zipfile.ZipFile, disk: Executor) -> None:
+    def __init__(self, session: Session, plan: Plan, archive: zipfile.ZipFile) -> None:
         self._session = session
         self._plan = plan
         self._course = plan.course.course
         self._archive = archive
-        self._disk = disk
         self._bank = ItemBank(session, self._course)
         self._published: dict[int, Content] = {}  # by record
         self._quizzes: dict[int, QuizDraft] = {}  # by plan ID
@@ -108,9 +102,6 @@ class _Exporter:
         self._notes = [
             _("People, their work, posts and grades, messages and tutor settings are not exported.")
         ]
-
-    async def on_disk(self, operation: Callable[..., object], *arguments: object) -> None:
-        await asyncio.wrap_future(self._disk.submit(operation, *arguments))
 
     async def run(self, on_progress: Progress) -> ImportExportReport:
         await self._load()
@@ -142,7 +133,7 @@ class _Exporter:
             )
         )
         for name, content in await asyncio.to_thread(list, writer.documents()):
-            await self.on_disk(self._archive.writestr, name, content)
+            await finish_in_thread(self._archive.writestr, name, content)
         skipped = (item.report_row for item in items if item.is_skipped)
         return ImportExportReport((*skipped, *writer.report), tuple(self._notes))
 
@@ -256,9 +247,9 @@ class _Exporter:
             member = self._archive.open(path, "w")
             try:
                 async for block in stored.stream(file):
-                    await self.on_disk(member.write, block)
+                    await finish_in_thread(member.write, block)
             finally:
-                await self.on_disk(member.close)
+                await finish_in_thread(member.close)
             item = replace(item, files=(*item.files, ItemFile(file.name, path, file.executable)))
         return item.skipped(*item.notes) if item.kind is Kind.FILE and not item.files else item
 
@@ -270,5 +261,5 @@ class _Exporter:
                 item = item.with_notes(about(_("Image"), str(error)))
                 continue
             self._images[url] = f"web_resources/images/{len(self._images) + 1}{image_suffix(data) or ''}"
-            await self.on_disk(self._archive.writestr, self._images[url], data)
+            await finish_in_thread(self._archive.writestr, self._images[url], data)
         return item
