@@ -51,7 +51,7 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         if not typed.strip():
             return Evaluation(Fraction(0))
         answer = self._first_match(typed, str)
-        if answer is None or len(self._literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
+        if answer is None or len(self.literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
             answer = self._first_match(typed, keyboard_spelling)
             for spell in (loose_spelling, ungrouped_spelling):
                 similar = self._first_match(typed, spell)
@@ -66,13 +66,13 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         return (describe_answers((answer.text, answer.credit) for answer in self.answers),)
 
     def solution(self) -> tuple[str, ...]:
-        return ("*".join(self._literals(max(self.answers, key=lambda answer: answer.credit).text)),)
+        return ("*".join(self.literals(max(self.answers, key=lambda answer: answer.credit).text)),)
 
     def _first_match(self, typed: str, spell: Callable[[str], str]) -> WeightedAnswer | None:
         """Return the first answer that matches as it is written, or after `spell` has rewritten both."""
         typed = _tidy(typed)
         for answer in self.answers:
-            literals = self._literals(_tidy(answer.text))
+            literals = self.literals(_tidy(answer.text))
             is_ascii = typed.isascii() and answer.text.isascii()  # In code, `a_1` is not `a1`.
             if self._accepts(literals, typed):
                 return answer
@@ -90,7 +90,8 @@ class ShortAnswer(ItemBody, tag="short_answer"):
             _matches(literals, typed) or _matches(list(map(_tighten, literals)), _tighten(typed))
         )
 
-    def _literals(self, pattern: str) -> list[str]:
+    def literals(self, pattern: str) -> list[str]:
+        """Split an accepted answer at its wildcards."""
         if not self.wildcards:
             return [pattern]
         return [part.replace(r"\*", "*") for part in re.split(r"(?<!\\)\*", pattern)]

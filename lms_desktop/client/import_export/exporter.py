@@ -16,13 +16,19 @@ from lms_desktop.client.courses.scheme import load_default_scheme, load_scheme
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths
+from lms_desktop.client.files.file_names import fold_name
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.import_export.importer import ImportExportReport
 from lms_desktop.client.import_export.plan_ids import load_stable_ids
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.import_export.courses.cartridge_writer import QUESTIONS_FILE, CartridgeWriter
+from lms_desktop.import_export.courses.cartridge_writer import (
+    QUESTIONS_FILE,
+    WEB_RESOURCES,
+    CartridgeWriter,
+    plain_path,
+)
 from lms_desktop.import_export.courses.model import (
     CourseItem,
     CourseModel,
@@ -88,6 +94,14 @@ def _without_selection(item: CourseItem) -> CourseItem:
     return replace(item, published=False, draft_reason=reason).with_notes(note)
 
 
+def _file_paths(item: CourseItem, files: FileSet) -> list[str]:
+    """Return distinct paths in the cartridge. If names would collide, each file gets its own folder."""
+    names = [plain_path(name) for name in safe_relative_paths(files.files)]
+    if len(set(map(fold_name, names))) < len(names):
+        names = [f"{number}/{name}" for number, name in enumerate(names, 1)]
+    return [f"{WEB_RESOURCES}/{item.plan_id}/{name}" for name in names]
+
+
 class _Exporter:
     def __init__(self, session: Session, plan: Plan, archive: zipfile.ZipFile) -> None:
         self._session = session
@@ -124,7 +138,7 @@ class _Exporter:
         )
         if questions:
             self._notes.append(
-                _("For other systems, the questions are in {name}.").format(name=QUESTIONS_FILE)
+                _("The whole question bank is also in {name}, for Moodle.").format(name=QUESTIONS_FILE)
             )
         kept = tuple(item for item in items if not item.is_skipped)
         writer = CartridgeWriter(
@@ -236,8 +250,7 @@ class _Exporter:
             stored = StoredFiles(self._session.link, files.manifest, None, files.files)
         if files.empty_folders:
             item = item.with_notes(_("Not exported: {name}.").format(name=", ".join(files.empty_folders)))
-        for file, name in zip(files.files, safe_relative_paths(files.files), strict=True):
-            path = f"web_resources/{item.plan_id}/{name}"
+        for file, path in zip(files.files, _file_paths(item, files), strict=True):
             try:
                 async for _block in stored.stream(file):  # A ZIP entry cannot be taken back.
                     pass
@@ -260,6 +273,6 @@ class _Exporter:
             except (NodeRequestError, CannotDecryptError) as error:
                 item = item.with_notes(about(_("Image"), str(error)))
                 continue
-            self._images[url] = f"web_resources/images/{len(self._images) + 1}{image_suffix(data) or ''}"
+            self._images[url] = f"{WEB_RESOURCES}/images/{len(self._images) + 1}{image_suffix(data) or ''}"
             await finish_in_thread(self._archive.writestr, self._images[url], data)
         return item

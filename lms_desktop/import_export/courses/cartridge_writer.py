@@ -1,31 +1,38 @@
 """Writes IMS Common Cartridge 1.3 with its assignment extension.
 
 The standard has no due dates, rubrics or grade categories, so the cartridge also holds the `CourseModel`,
-from which this app restores them. That file, the questions (Moodle XML) and drafts are marked for instructors
-only.
+from which this app restores them. That file, the question bank (Moodle XML) and drafts are marked for
+instructors only. Quizzes are also written as QTI, which keeps less of a question.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from html import escape
 from typing import Final
-from urllib.parse import quote
 
 from lxml import etree
 from lxml.builder import ElementMaker
 from msgspec import json
 from msgspec.structs import replace
 
+from lms_desktop.assessment.items import item_image
+from lms_desktop.assessment.prompts import ItemImage
+from lms_desktop.assessment.quiz import InvalidQuizError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.model import MODEL_FILE, CourseItem, CourseModel, CourseQuestion, Kind
 from lms_desktop.import_export.courses.parsing import clean_text
+from lms_desktop.import_export.questions.html_text import with_mathjax_delimiters
 from lms_desktop.import_export.questions.moodle_export import MoodleExport
+from lms_desktop.import_export.questions.qti_export import QtiExport
 from lms_desktop.import_export.questions.xml_tree import Element
 from lms_desktop.import_export.report import ImportRow
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType, TopicMode
+from lms_desktop.text.html_to_markdown import image_suffix
 from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, content_to_html
 
 QUESTIONS_FILE: Final = "questions-moodle.xml"
+WEB_RESOURCES: Final = "web_resources"
+_ASSESSMENT: Final = "imsqti_xmlv1p2/imscc_xmlv1p3/assessment"
 
 
 def _maker(namespace: str) -> ElementMaker:
@@ -44,6 +51,8 @@ _LOM: Final = _maker("http://ltsc.ieee.org/xsd/imsccv1p3/LOM/resource")
 class CartridgeWriter:
     """Produces a cartridge's documents. The caller adds the files and images at the paths in the model.
 
+    Those paths must be below `WEB_RESOURCES`, and unchanged by `plain_path`.
+
     Attributes:
         report: What other systems get of each item, and the questions that differ in Moodle XML.
     """
@@ -54,6 +63,9 @@ class CartridgeWriter:
         self._resources = _CC.resources()
         self._documents: list[tuple[str, bytes]] = []
         self._targets = {item.plan_id: _main_path(item) for item in model.items}
+        self._bank = {key: question.item for key, question in enumerate(model.questions) if question.item}
+        self._question_images: dict[str, bytes] = {}  # by path
+        self._public_question_images: set[str] = set()
 
     def documents(self) -> Iterator[tuple[str, bytes]]:
         """Yield (path, content) pairs, and fill in `report`."""
@@ -61,14 +73,20 @@ class CartridgeWriter:
         root = _CC.item(identifier="root")
         section = None
         for item in model.items:
-            self.report.append(replace(item, draft_reason="").with_notes(*self._limitations(item)).report_row)
             if item.kind is Kind.SECTION or section is None:
                 is_section = item.kind is Kind.SECTION
                 section = (
                     _heading(item) if is_section else _CC.item(_CC.title(_("General")), identifier="general")
                 )
                 root.append(section)
-            section.extend(self._add_item(item))
+            if item.quiz:
+                notes = self._add_quiz(item, section)
+            else:
+                section.extend(self._add_item(item))
+                notes = self._limitations(item)
+            self.report.append(replace(item, draft_reason="").with_notes(*notes).report_row)
+        for path, data in self._question_images.items():
+            self._add_resource(path, data, is_published=path in self._public_question_images)
         public = {url for item in model.items if item.published for url in IMAGE_URL.findall(item.text)}
         for url, path in model.images.items():
             self._add_resource(path, is_published=url in public)
@@ -92,8 +110,8 @@ class CartridgeWriter:
         yield "imsmanifest.xml", _serialise(manifest)
         yield from self._documents
 
-    def _limitations(self, item: CourseItem) -> list[str]:
-        if item.kind in (Kind.QUIZ, Kind.ANNOUNCEMENT):
+    def _limitations(self, item: CourseItem, also_lost: Sequence[str] = ()) -> list[str]:
+        if item.kind is Kind.ANNOUNCEMENT:
             return [_("Only LMS Desktop can import this item.")]
         topic = item.assignment if item.kind is Kind.DISCUSSION else None
         lost = {
@@ -102,6 +120,7 @@ class CartridgeWriter:
             _("when posts are shown"): topic and topic.topic_mode is not TopicMode.OPEN,
             _("due date"): item.due,
             _("opening and closing dates"): item.has_availability_dates,
+            _("exact points"): item.quiz and item.quiz.points,
             _("rubric"): item.rubric,
             _("file types"): item.assignment and item.assignment.required_files,
             _("grading scale"): item.assignment and item.assignment.grading is GradingType.COMPLETION,
@@ -109,6 +128,7 @@ class CartridgeWriter:
                 self._targets.get(int(key)) for key in ITEM_URL.findall(item.text)
             ),
         }
+        lost.update(dict.fromkeys(also_lost, True))
         names = ", ".join(name for name, value in lost.items() if value)
         return [_("Other systems will not import: {names}.").format(names=names)] if names else []
 
@@ -117,10 +137,10 @@ class CartridgeWriter:
     ) -> str:
         identifier = f"resource{len(self._resources)}"
         resource = _CC.resource(
-            *_audience(is_published), _CC.file(href=quote(path)), identifier=identifier, type=kind
+            *_audience(is_published), _CC.file(href=path), identifier=identifier, type=kind
         )
-        if not kind.startswith(("imswl", "imsdt")):
-            resource.set("href", quote(path))
+        if not kind.startswith(("imswl", "imsdt", "imsqti")):
+            resource.set("href", path)
         self._resources.append(resource)
         if content is not None:
             self._documents.append((path, content))
@@ -132,7 +152,7 @@ class CartridgeWriter:
 
         def listed(name: str, path: str, content: bytes | None = None, kind: str = "webcontent") -> Element:
             resource = self._add_resource(path, content, kind, is_published=item.published)
-            return _CC.item(_CC.title(name), identifier=f"item-{resource}", identifierref=resource)
+            return _outline_entry(name, resource)
 
         if item.kind is Kind.LABEL:
             yield _heading(item)
@@ -140,10 +160,10 @@ class CartridgeWriter:
             yield listed(title, f"items/{item.plan_id}.xml", *self._coursework(item))
             for file in item.files:
                 self._add_resource(file.path, is_published=item.published)
-        elif item.kind not in (Kind.QUIZ, Kind.ANNOUNCEMENT):
+        elif item.kind is not Kind.ANNOUNCEMENT:
             if item.text:
                 head = f'<head><meta charset="utf-8"><title>{escape(title)}</title></head>'
-                page = f"<!DOCTYPE html>\n<html>{head}<body>\n{self._html(item, '')}</body></html>\n"
+                page = f"<!DOCTYPE html>\n<html>{head}<body>\n{self._html(item)}</body></html>\n"
                 yield listed(title, _main_path(item), page.encode())
             if item.link:
                 link = _LINK.webLink(_LINK.title(title), _LINK.url(href=clean_text(item.link)))
@@ -153,6 +173,32 @@ class CartridgeWriter:
                     title if len(item.files) == 1 and not item.text else clean_text(file.name), file.path
                 )
 
+    def _add_quiz(self, item: CourseItem, section: Element) -> list[str]:
+        """Add a quiz to a section of the outline, and return the notes for the report."""
+        assert item.quiz is not None
+
+        def store_image(image: ItemImage) -> str:
+            name = item_image(image.data, image_suffix(image.data) or "").name
+            path = f"{WEB_RESOURCES}/questions/{name}"
+            self._question_images[path] = image.data
+            if item.published:
+                self._public_question_images.add(path)
+            return _url(path)
+
+        export = QtiExport(f"quiz{item.plan_id}", store_image)
+        left_out = _("Only LMS Desktop can import this item.")
+        try:
+            document = export.write(item.title, self._html(item), item.quiz.plan, self._bank)
+        except InvalidQuizError as error:
+            return [left_out, str(error)]
+        if document is None:
+            return [left_out, *export.notes]
+        resource = self._add_resource(
+            f"items/{item.plan_id}.xml", _serialise(document), _ASSESSMENT, is_published=item.published
+        )
+        section.append(_outline_entry(clean_text(item.title), resource))
+        return [*self._limitations(item, export.lost), *export.notes]
+
     def _coursework(self, item: CourseItem) -> tuple[bytes, str]:
         """Return the document and the resource type of an assignment or a discussion."""
         if item.kind is Kind.DISCUSSION:
@@ -160,11 +206,11 @@ class CartridgeWriter:
         return self._assignment(item), "assignment_xmlv1p0"
 
     def _topic(self, item: CourseItem) -> bytes:
-        files = [_TOPIC.attachment(href=f"../{quote(file.path)}") for file in item.files]
+        files = [_TOPIC.attachment(href=f"../{file.path}") for file in item.files]
         return _serialise(
             _TOPIC.topic(
                 _TOPIC.title(clean_text(item.title)),
-                _TOPIC.text(self._html(item, "$IMS-CC-FILEBASE$"), texttype="text/html"),
+                _TOPIC.text(self._html(item), texttype="text/html"),
                 *([_TOPIC.attachments(*files)] if files else []),
             )
         )
@@ -173,11 +219,11 @@ class CartridgeWriter:
         assert item.assignment is not None
         make = _ASSIGNMENT
         points = item.assignment.points
-        files = [make.attachment(href=f"../{quote(file.path)}", role="Learner") for file in item.files]
+        files = [make.attachment(href=f"../{file.path}", role="Learner") for file in item.files]
         return _serialise(
             make.assignment(
                 make.title(clean_text(item.title)),
-                make.text(self._html(item, "$IMS-CC-FILEBASE$"), texttype="text/html"),
+                make.text(self._html(item), texttype="text/html"),
                 *([make.attachments(*files)] if files else []),
                 make.gradable("true" if points else "false", points_possible=f"{points / 100:.2f}"),
                 _submission_settings(item.assignment),
@@ -185,26 +231,30 @@ class CartridgeWriter:
             )
         )
 
-    def _html(self, item: CourseItem, base: str) -> str:
-        """Render a text with relative URLs, and with the TeX delimiters that MathJax expects."""
-
-        def url(path: str | None) -> str:
-            return f"{base}../{quote(path)}" if path else "#"
-
+    def _html(self, item: CourseItem) -> str:
+        """Render a text with the cartridge's URLs, and with the TeX delimiters that MathJax expects."""
         html = content_to_html(item.text)
         html = re.sub(
-            f'(?<=src="){IMAGE_URL.pattern}', lambda match: url(self._model.images.get(match[0])), html
+            f'(?<=src="){IMAGE_URL.pattern}', lambda match: _url(self._model.images.get(match[0])), html
         )
         html = re.sub(
-            f'(?<=href="){ITEM_URL.pattern}', lambda match: url(self._targets.get(int(match[1]))), html
+            f'(?<=href="){ITEM_URL.pattern}', lambda match: _url(self._targets.get(int(match[1]))), html
         )
-        return clean_text(
-            re.sub(
-                r'<span class="math"[^>]*>(\$\$?)([^<]*?)\1</span>',
-                lambda match: rf"\({match[2]}\)" if match[1] == "$" else rf"\[{match[2]}\]",
-                html,
-            )
-        )
+        return clean_text(with_mathjax_delimiters(html))
+
+
+def plain_path(path: str) -> str:
+    """Replace the characters that an IRI must percent-encode or reserves. Some readers do not decode them."""
+    return re.sub(r"[^A-Za-z0-9./\u00a1-\U0010ffff-]", "_", path)
+
+
+def _url(path: str | None) -> str:
+    """Return a file's URL in a document of `items/`. As in Canvas, the file base is `WEB_RESOURCES`."""
+    if not path:
+        return "#"
+    if path.startswith(WEB_RESOURCES):
+        return f"$IMS-CC-FILEBASE${path.removeprefix(WEB_RESOURCES)}"
+    return f"../{path}"
 
 
 def _main_path(item: CourseItem) -> str:
@@ -227,6 +277,10 @@ def _submission_settings(assignment: Assignment) -> Element:
             _CANVAS.submission_types("on_paper" if assignment.is_on_paper else "none"),
         )
     )
+
+
+def _outline_entry(title: str, resource: str) -> Element:
+    return _CC.item(_CC.title(title), identifier=f"item-{resource}", identifierref=resource)
 
 
 def _heading(item: CourseItem) -> Element:

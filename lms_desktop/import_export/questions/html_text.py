@@ -73,3 +73,8 @@ def is_unknown_command(command: str) -> bool:
         return command in convert(f"x{command}{{a}}{{b}}")
     except Exception:  # it is known, and needs other arguments; the library's errors have no base class
         return False
+
+
+def with_mathjax_delimiters(html: str) -> str:
+    """Mark the TeX in rendered Markdown as other systems expect it."""
+    return MATH_SPAN.sub(lambda match: rf"\({match[2]}\)" if match[1] == "$" else rf"\[{match[2]}\]", html)

@@ -34,9 +34,9 @@ from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.conversion import ConvertedItem, map_numeric, unsupported
-from lms_desktop.import_export.questions.html_text import MATH_SPAN
+from lms_desktop.import_export.questions.html_text import with_mathjax_delimiters
 from lms_desktop.import_export.questions.moodle_numeric import write_numeric_settings
-from lms_desktop.import_export.questions.xml_tree import Element
+from lms_desktop.import_export.questions.xml_tree import Element, xml_characters
 
 
 class MoodleExport:
@@ -67,7 +67,7 @@ class MoodleExport:
 
 def _add(parent: Element, tag: str, text: object = "", **attributes: str) -> Element:
     child = etree.SubElement(parent, tag, attributes)
-    child.text = re.sub("[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]", " ", str(text)) or None
+    child.text = xml_characters(str(text)) or None
     return child
 
 
@@ -302,9 +302,7 @@ class _MoodleWriter:
             _add(self._question, tag, value)
 
     def _html(self, text: str) -> str:
-        html = MATH_SPAN.sub(
-            lambda match: rf"\({match[2]}\)" if match[1] == "$" else rf"\[{match[2]}\]", item_html(text)
-        )
+        html = with_mathjax_delimiters(item_html(text))
         for image in self._item.images:
             html = html.replace(f'"{image.name}"', f'"@@PLUGINFILE@@/{image.name}"')
         return html

@@ -88,3 +88,8 @@ def inner_html(element: Element, *, is_escaped: bool = False) -> str:
     text = element.text or ""
     children = "".join(etree.tostring(child, encoding="unicode", method="html") for child in element)
     return (text if is_escaped else escape(text, quote=False)) + children
+
+
+def xml_characters(text: str) -> str:
+    """Replace the characters that XML 1.0 cannot hold with spaces."""
+    return re.sub("[\0-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]", " ", text)

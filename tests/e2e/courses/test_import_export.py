@@ -7,6 +7,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from lxml import etree
 from msgspec.structs import replace
 
 from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
@@ -24,6 +25,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.client.session import Session
+from lms_desktop.import_export.courses.cartridge_writer import QUESTIONS_FILE
 from lms_desktop.import_export.courses.model import MODEL_FILE, Kind
 from lms_desktop.import_export.report import ImportStatus
 from lms_desktop.school.courses.assignments import list_assignments
@@ -205,13 +207,16 @@ def test_the_standard_part_of_an_export_has_whatever_was_not_reported(
         report = await export_course(omar, course=await import_new(omar, mbz), path=path)
         notes = {row.cells[0]: " ".join(row.notes) for row in report.rows}
         assert "due date, rubric" in notes["Lab report"]
-        assert "Only LMS Desktop" in notes["Test"]
+        assert "due date" in notes["Test"]
         with zipfile.ZipFile(path) as archive:
             files = {name: archive.read(name) for name in archive.namelist() if name != MODEL_FILE}
+        del files[QUESTIONS_FILE]
+        assert any(b'src="$IMS-CC-FILEBASE$/images/1.png"' in data for data in files.values())
         model = (await read(pack(path, files))).model
         items = {item.title: item for item in model.items}
         assert (model.question_count, len(model.images)) == (4, 1)
         assert f"item:{items['notes.txt'].plan_id}" in items["Cells"].text
+        assert items["Test"].quiz
         assert items["Atlas"].link == "https://example.org/a%20b"
         assert [file.name for file in items["Lab report"].files] == ["template.txt"]
         for item in model.items:
@@ -219,6 +224,24 @@ def test_the_standard_part_of_an_export_has_whatever_was_not_reported(
                 map(Path.read_bytes, (Path(file.path) for file in item.files))
             )
             assert item.draft_reason or b"SECRET" not in content
+
+    asyncio.run(scenario())
+
+
+def test_exported_paths_need_no_decoding_and_our_import_restores_the_names(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        omar = classroom.instructor
+        path = tmp_path / "out.imscc"
+        name = "lección #1 (50%).txt"
+        course = await import_new(omar, pack(tmp_path / "course", {name: "Notes"}))
+        await export_course(omar, course=course, path=path)
+        with zipfile.ZipFile(path) as archive:
+            url = etree.fromstring(archive.read("imsmanifest.xml")).find(".//{*}file").get("href")
+            assert url.endswith("/lección__1__50__.txt")
+            assert archive.read(url) == b"Notes"
+        assert (await read(path)).model.items[-1].files[0].name == name
 
     asyncio.run(scenario())
 
