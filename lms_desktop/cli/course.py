@@ -10,12 +10,11 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import write_file
-from lms_desktop.client.import_export.reading import read_course
+from lms_desktop.client.import_export.reading import choose_matching, read_course
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.import_export.courses.model import CourseModel, Kind, LessonChoice
+from lms_desktop.import_export.courses.model import CourseModel, Kind
 from lms_desktop.import_export.report import ImportStatus
 
 
@@ -25,35 +24,34 @@ def main(arguments: Sequence[str]) -> int:
     inspect = parser.add_subparsers(required=True, metavar="COMMAND").add_parser(
         "inspect", help=_("check a course export, without a school")
     )
-    inspect.add_argument("file", type=Path, metavar="FILE", help=_("a .mbz or .imscc file, or a folder"))
+    inspect.add_argument("file", type=Path, metavar="FILE", help=_("a book, a course export or a folder"))
     inspect.add_argument("--json", type=Path, metavar="OUT", help=_("write each item's status to this file"))
     inspect.add_argument(
-        "--lessons", default="", metavar="WORDS", help=_("read only OATutor's lessons that have these words")
+        "--chapters",
+        "--lessons",
+        action="append",
+        default=[],
+        metavar="WORDS",
+        help=_("read only the chapters or lessons that have these words; can be repeated"),
     )
     options = parser.parse_args(arguments)
     try:
         with tempfile.TemporaryDirectory(prefix="lms-course-") as scratch:
-            choose = partial(_matching_lessons, options.lessons)
-            model = asyncio.run(read_course(options.file, Path(scratch), choose_lessons=choose)).model
+            choose = partial(choose_matching, searches=options.chapters)
+            course = asyncio.run(read_course(options.file, Path(scratch), choose=choose))
         if options.json:
-            write_file(options.json, json.dumps(_as_json(model), indent=2).encode())
+            write_file(options.json, json.dumps(_as_json(course.model, course.licence), indent=2).encode())
     except UserFacingError as error:
         print(error, file=sys.stderr)
         return 2
-    _print_report(model)
+    _print_report(course.model, course.licence)
     return 0
 
 
-async def _matching_lessons(search: str, lessons: Sequence[LessonChoice]) -> list[int]:
-    chosen = [index for index, lesson in enumerate(lessons) if lesson.matches(search)]
-    if not chosen:
-        raise InvalidInputError(_("No lesson has these words."), location=search)
-    return chosen
-
-
-def _as_json(model: CourseModel) -> dict[str, object]:
+def _as_json(model: CourseModel, licence: str) -> dict[str, object]:
     return {
         "title": model.title,
+        "licence": licence,
         "notes": model.notes,
         "items": [
             {
@@ -75,14 +73,14 @@ def _as_json(model: CourseModel) -> dict[str, object]:
     }
 
 
-def _print_report(model: CourseModel) -> None:
+def _print_report(model: CourseModel, licence: str) -> None:
     labels = {
         ImportStatus.READY: _("Ready"),
         ImportStatus.CHANGED: _("Changed"),
         ImportStatus.SKIPPED: _("Skipped"),
     }
     rows = [item.report_row for item in model.items]
-    lines = [model.title, ""]
+    lines = [model.title, *licence.splitlines(), ""]
     for (title, kind), status, notes in (
         *rows,
         *(question.report_row for question in model.questions if question.notes),

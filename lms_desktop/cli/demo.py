@@ -30,7 +30,7 @@ from lms_desktop.demo.tutoring import encoder_advice, has_encoder
 from lms_desktop.demo.week_six import WeekSixSchool
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
-from lms_desktop.import_export.courses.package import is_export
+from lms_desktop.import_export.courses.formats import is_export
 from lms_desktop.system.qt_check import defer_signals, find_problem
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
 from lms_desktop.tutor.model_catalog import MINILM, MMARCO
@@ -98,7 +98,7 @@ def _load_content(
         return sample_course(options.question) if is_scenario or options.question else None
     if is_export(options.materials):
         scratch = stack.enter_context(tempfile.TemporaryDirectory(prefix="lms-course-"))
-        return exported_course(options.materials, options.question, Path(scratch))
+        return exported_course(options.materials, options.question, Path(scratch), options.chapters)
     return folder_course(options.materials, options.question, exclude=options.output)
 
 
@@ -254,7 +254,14 @@ def _build_parser() -> argparse.ArgumentParser:
         "--materials",
         type=Path,
         metavar="PATH",
-        help=_("build the course from a folder, a .mbz or an .imscc file"),
+        help=_("build the course from a folder, a book or a course export"),
+    )
+    parser.add_argument(
+        "--chapters",
+        action="append",
+        default=[],
+        metavar="WORDS",
+        help=_("read only the chapters or lessons that have these words; can be repeated"),
     )
     parser.add_argument(
         "--model",

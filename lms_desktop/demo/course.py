@@ -3,6 +3,8 @@
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
+from itertools import accumulate
 from os.path import realpath
 from pathlib import Path
 
@@ -12,7 +14,7 @@ from lms_desktop.client.courses.materials import NewMaterial
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
-from lms_desktop.client.import_export.reading import CheckedCourse, read_course
+from lms_desktop.client.import_export.reading import CheckedCourse, choose_matching, read_course
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import INTERACTIVE
@@ -24,13 +26,14 @@ from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
 from lms_desktop.demo.school import DemoSchool, due_in_days, sample_courses
 from lms_desktop.demo.tutoring import ask_tutor, has_encoder, host_tutor
 from lms_desktop.i18n import _
-from lms_desktop.import_export.courses.model import Kind, about
+from lms_desktop.import_export.courses.model import ChoiceKind, ImportChoices, Kind, about
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 
 TUTOR_QUESTION = "Why do corals bleach?"
+MAX_BOOK_PAGES = 15  # the demo waits until the tutor has read them
 POINTS = 2_000  # hundredths of a point
 
 
@@ -94,14 +97,19 @@ def folder_course(folder: Path, question: str | None, *, exclude: Path) -> DemoC
     return replace(_own_course(title, question or derive_question(scan.materials)), sections=scan.sections)
 
 
-def exported_course(source: Path, question: str | None, scratch: Path) -> DemoCourse:
-    """Like `folder_course`, for a course export. It is unpacked into the empty folder `scratch`.
+def exported_course(
+    source: Path, question: str | None, scratch: Path, searches: Sequence[str] = ()
+) -> DemoCourse:
+    """Like `folder_course`, for a book or an export. It is unpacked into the empty folder `scratch`.
 
     Raises:
         InvalidFileError: The export cannot be read.
+        InvalidInputError: One of `searches`, which choose chapters, matches none.
     """
     report(_("Reading {name} ...").format(name=source))
-    export = asyncio.run(read_course(source, scratch))
+    export = asyncio.run(read_course(source, scratch, choose=partial(_choose, searches)))
+    for line in export.licence.splitlines():
+        report(line, indent=1)
     model = export.model
     _report_skipped(
         ImportExportReport(tuple(item.report_row for item in model.items if item.is_skipped), model.notes)
@@ -111,6 +119,21 @@ def exported_course(source: Path, question: str | None, scratch: Path) -> DemoCo
     files = tuple(file for item in visible if item.kind is Kind.FILE for file in export.files[item.plan_id])
     question = question or derive_question([NewMaterial(model.title, files)], pages)
     return replace(_own_course(model.title, question), export=export)
+
+
+async def _choose(searches: Sequence[str], choices: ImportChoices) -> Sequence[int]:
+    """By default, take the start of a book. A folder's files are all published: no real student sees them."""
+    total = len(choices.options)
+    if searches:
+        return await choose_matching(choices, searches)
+    if choices.kind is not ChoiceKind.CHAPTERS:
+        return range(total)
+    pages_before = accumulate((option.size for option in choices.options[:-1]), initial=0)
+    count = sum(pages < MAX_BOOK_PAGES for pages in pages_before)
+    if count < total:
+        message = _("The demo takes the first {count} of {total} chapters. Choose others with --chapters.")
+        report(message.format(count=count, total=total), indent=1)
+    return range(count)
 
 
 def _report_skipped(problems: ImportExportReport) -> None:

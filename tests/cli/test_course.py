@@ -10,6 +10,7 @@ from lms_desktop.cli.course import main
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.system.limited_process import ResourceLimits
+from tests.support.books import openstax_book
 from tests.support.course_exports import moodle_course, pack
 from tests.support.oatutor import small_collection
 
@@ -57,6 +58,22 @@ def test_students_files_do_not_stay_on_disk(tmp_path: Path) -> None:
     contents = {path.read_bytes() for path in scratch.iterdir()}
     assert b"Method:" in contents
     assert b"SECRET submission" not in contents
+
+
+def test_inspect_reads_chosen_chapters_and_shows_the_licence(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    book = str(pack(tmp_path / "book", openstax_book()))
+    assert main(["inspect", book, "--chapters", "motion", "--chapters", "heat"]) == 0
+    report = capsys.readouterr().out
+    assert "creativecommons.org/licenses/by/4.0" in report
+    assert [title in report for title in ("1 Motion", "2 Forces", "3 Heat")] == [True, False, True]
+
+
+def test_inspect_shows_a_folders_files_as_drafts(tmp_path: Path) -> None:
+    folder = pack(tmp_path / "course", {"Soluciones.md": "x = 4", "Notes.md": "x"})
+    assert main(["inspect", str(folder), "--json", str(tmp_path / "out")]) == 0
+    assert [item["draft"] for item in json.loads((tmp_path / "out").read_text())["items"]] == [True, True]
 
 
 def test_inspect_reads_the_matching_lessons_of_oatutor(

@@ -8,12 +8,13 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.demo.console import report
-from lms_desktop.demo.course import exported_course, folder_course
+from lms_desktop.demo.course import MAX_BOOK_PAGES, exported_course, folder_course
 from lms_desktop.demo.materials import FolderScan, derive_question, scan_folder
 from lms_desktop.demo.nodes import DemoError
 from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
+from tests.support.books import epub_book
 from tests.support.course_exports import moodle_course, pack
 
 
@@ -135,3 +136,21 @@ def test_a_folder_that_links_to_itself_is_an_error(tmp_path: Path) -> None:
 
 def test_the_installed_encoder_is_recognised() -> None:
     assert has_encoder()
+
+
+def test_a_zipped_folders_files_are_published(tmp_path: Path) -> None:
+    (tmp_path / "scratch").mkdir()
+    course = exported_course(
+        pack(tmp_path / "a.zip", {"Cells.md": "They divide."}), "Why?", tmp_path / "scratch"
+    )
+    assert course.export is not None
+    assert [(item.title, item.draft_reason) for item in course.export.model.items] == [("Cells", "")]
+
+
+def test_the_start_of_a_long_book_is_taken(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "scratch").mkdir()
+    files = epub_book({f"c{number}": "<p>Text</p>" for number in range(MAX_BOOK_PAGES + 1)})
+    course = exported_course(pack(tmp_path / "a.epub", files), "Why?", tmp_path / "scratch")
+    assert course.export is not None
+    assert sum(item.text == "Text" for item in course.export.model.items) == MAX_BOOK_PAGES
+    assert "--chapters" in capsys.readouterr().out

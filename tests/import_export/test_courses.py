@@ -1,7 +1,6 @@
 """What becomes of each part of an export, and of damaged ones."""
 
 import sys
-import tempfile
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
@@ -13,9 +12,9 @@ from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, RandomDraw
 from lms_desktop.import_export.courses.cartridge_writer import CartridgeWriter
 from lms_desktop.import_export.courses.model import CourseFileError, CourseItem, CourseModel, Kind
 from lms_desktop.import_export.courses.package import Package
-from lms_desktop.import_export.courses.reader import read_course
 from lms_desktop.import_export.courses.splitting import split_markdown
 from lms_desktop.school.courses.assignments import GradingType, SubmissionType, TopicMode
+from lms_desktop.school.limits import MAX_DRAFTS
 from lms_desktop.text.markdown import content_to_html
 from tests.support.course_exports import (
     DUE_S,
@@ -26,6 +25,7 @@ from tests.support.course_exports import (
     pack,
     png,
     quiz_slots,
+    read_source,
     tags,
 )
 
@@ -37,7 +37,7 @@ DAY_S = 86_400
 def read(tmp_path: Path) -> Read:
     def read(source: Files | Path, name: str = "course.zip") -> CourseModel:
         path = source if isinstance(source, Path) else pack(tmp_path / name, source)
-        return read_course(Package(path, Path(tempfile.mkdtemp(dir=tmp_path))))
+        return read_source(path, tmp_path).model
 
     return read
 
@@ -351,7 +351,7 @@ def test_unpacking_stops_at_the_size_limit(tmp_path: Path) -> None:
         Package(pack(tmp_path / "a.zip", {"a": bytes(600), "b": bytes(600)}), tmp_path, max_bytes=1000)
 
 
-def test_a_folder_becomes_sections_and_keeps_answers_private(read: Read) -> None:
+def test_a_folder_becomes_sections(read: Read) -> None:
     files = {
         "Week 10/talk.mp4": "video",
         "Week 10/talk.en.vtt": "WEBVTT",
@@ -363,9 +363,24 @@ def test_a_folder_becomes_sections_and_keeps_answers_private(read: Read) -> None
         ".env": "password",
     }
     model = read(files, "Biology")
-    assert outline(model) == "-.env, syllabus, Week 2, intro, Lab, [solutions], Week 10, talk"
+    assert outline(model) == "-.env, syllabus, Week 2, intro, Lab, solutions, Week 10, talk"
     assert (len(find(model, "talk").files), len(model.images), model.question_count) == (2, 1, 1)
     assert f"item:{find(model, 'syllabus').plan_id}" in find(model, "intro").text
+
+
+def test_only_the_selected_files_of_a_folder_are_published(tmp_path: Path) -> None:
+    names = ("Gabarito.md", "Acids/Lab/Solutions.md", "Acids/Soluciones.md", "Bases/Notes.md")
+    model = read_source(pack(tmp_path / "course", dict.fromkeys(names, "x = 4")), tmp_path, "solutions").model
+    assert outline(model) == "[Gabarito], Acids, [Soluciones], Lab, Solutions, [Bases], [Notes]"
+
+
+@pytest.mark.integration
+def test_drafts_beyond_the_limit_are_reported(tmp_path: Path) -> None:
+    files = {f"{number}.csv": "x" for number in range(MAX_DRAFTS + 1)} | {"last.csv": "x"}
+    *_drafts, excess, last = read_source(pack(tmp_path / "course", files), tmp_path, "last").model.items
+    assert excess.is_skipped
+    assert "at most" in excess.notes[0]
+    assert (last.is_skipped, last.draft_reason) == (False, "")
 
 
 def test_a_zipped_folder_is_not_one_section(read: Read) -> None:
@@ -382,9 +397,7 @@ def test_a_folder_cannot_pull_in_outside_files(read: Read, tmp_path: Path) -> No
 
 
 def test_a_folder_publishes_no_answer_keys_and_no_other_export(read: Read, tmp_path: Path) -> None:
-    names = ("HomeworkSolutions.txt", "quiz1_key.txt", "hw1_soln.txt", "Instructor/a.txt", "td1-corrige.txt")
     files: Files = {
-        **dict.fromkeys(names, "SECRET"),
         **{f"old/{name}": data for name, data in moodle_course().finish().items()},
         "unit.zip": pack(tmp_path / "qti.zip", canvas_course()).read_bytes(),
         "lab.ipynb": '{"cells": [{"source": "### BEGIN SOLUTION"}]}',

@@ -12,12 +12,10 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.text import item_html, item_plain_text
 from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.assessment.types.single_choice import SingleChoice
-from lms_desktop.import_export.courses.model import CourseFileError, CourseModel, CourseQuestion, LessonChoice
+from lms_desktop.import_export.courses.model import CourseFileError, CourseModel, CourseQuestion, ImportChoice
 from lms_desktop.import_export.courses.oatutor.collection import OATutorCollection
 from lms_desktop.import_export.courses.oatutor.files import MAX_FILE_BYTES, OATutorFiles
-from lms_desktop.import_export.courses.package import Package
-from lms_desktop.import_export.courses.reader import read_course
-from tests.support.course_exports import pack, png
+from tests.support.course_exports import pack, png, read_source
 from tests.support.oatutor import ROOT, OATutorContent, hint, scaffold, small_collection, step
 
 Convert = Callable[..., CourseQuestion]
@@ -31,8 +29,8 @@ def open_collection(path: Path) -> OATutorCollection:
 
 def first_lesson(path: Path) -> CourseModel:
     collection = open_collection(path)
-    collection.add_lesson(0)
-    return collection.build()
+    collection.add(0)
+    return collection.build().model
 
 
 @pytest.fixture
@@ -68,10 +66,10 @@ def mark(body: ItemBody | None, typed: str) -> Fraction | None:
 @pytest.mark.parametrize("name", ["content.zip", "unpacked", f"unpacked/{ROOT}"])
 def test_a_chosen_lesson_becomes_a_draft_practice_quiz(tmp_path: Path, name: str) -> None:
     pack(tmp_path / name.partition("/")[0], small_collection().files)
-    assert open_collection(tmp_path / name).lessons == (
-        LessonChoice("Algebra", "Lesson 1 Signs", 2),
-        LessonChoice("Algebra", "Lesson 2 Fractions", 1),
-        LessonChoice("Statistics", "Lesson 1 Means", 1),
+    assert open_collection(tmp_path / name).choices.options == (
+        ImportChoice("Algebra", "Lesson 1 Signs", 2),
+        ImportChoice("Algebra", "Lesson 2 Fractions", 1),
+        ImportChoice("Statistics", "Lesson 1 Means", 1),
     )
     model = first_lesson(tmp_path / name)
     (quiz,) = model.items
@@ -92,10 +90,10 @@ def test_courses_that_share_a_lesson_id_keep_their_own_problems(
     content.add("p1", step("How many?", "$$1$$"), course="Original")
     content.add("p2", step("How many now?", "$$2$$"), course="Copy")
     collection = open_collection(pack(tmp_path / "content.zip", content.files))
-    collection.add_lesson(0)
-    collection.add_lesson(1)
-    assert [lesson.problems for lesson in collection.lessons] == [1, 1]
-    assert len({item.plan_id for item in collection.build().items}) == 2
+    collection.add(0)
+    collection.add(1)
+    assert [lesson.size for lesson in collection.choices.options] == [1, 1]
+    assert len({item.plan_id for item in collection.build().model.items}) == 2
 
 
 @pytest.mark.parametrize(
@@ -333,7 +331,6 @@ def test_a_link_in_a_folder_is_not_followed(content: OATutorContent, tmp_path: P
 def test_an_incomplete_download_is_not_imported_as_loose_files(tmp_path: Path) -> None:
     archive = pack(tmp_path / "content.zip", small_collection().files)
     archive.write_bytes(archive.read_bytes()[:3_000])
-    (tmp_path / "scratch").mkdir()
     assert OATutorFiles.open(archive) is None
     with pytest.raises(CourseFileError, match="Download it again"):
-        read_course(Package(archive, tmp_path / "scratch"))
+        read_source(archive, tmp_path)

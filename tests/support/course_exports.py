@@ -2,6 +2,7 @@
 
 import io
 import tarfile
+import tempfile
 import zipfile
 from collections.abc import Mapping
 from hashlib import sha1
@@ -9,6 +10,9 @@ from html import escape
 from pathlib import Path
 
 from PIL import Image
+
+from lms_desktop.import_export.courses.model import ImportChoices, ReadCourse, ReadRequest
+from lms_desktop.import_export.courses.reader import CourseReader
 
 Files = dict[str, str | bytes]
 DUE_S = 1_768_510_800  # 15 January 2026, 21:00 UTC
@@ -41,6 +45,19 @@ def pack(path: Path, files: Mapping[str, str | bytes]) -> Path:
             (path / name).parent.mkdir(parents=True, exist_ok=True)
             (path / name).write_bytes(data)
     return path
+
+
+def read_source(source: Path, tmp_path: Path, search: str = "") -> ReadCourse:
+    """Read in this process, choosing the chapters or files that have the words of `search`."""
+    reader = CourseReader(source, Path(tempfile.mkdtemp(dir=tmp_path)))
+    response = reader.handle(ReadRequest("en", "open"))
+    if isinstance(response, ImportChoices):
+        for index, option in enumerate(response.options):
+            if option.matches(search):
+                reader.handle(ReadRequest("en", "add", index))
+        response = reader.handle(ReadRequest("en", "build"))
+    assert isinstance(response, ReadCourse)
+    return response
 
 
 class MoodleBackup:

@@ -92,6 +92,7 @@ class CourseImport:
         self._session = session
         self._course = course
         self._files = source.files
+        self._outline = source.outline
         self._model = _fit_questions(source.model, session.rules_version)
         if not session.supports(SubmissionType.DISCUSSION):
             self._model = replace(self._model, items=tuple(map(_topic_as_page, self._model.items)))
@@ -241,6 +242,9 @@ class CourseImport:
     async def _reserve(self, order: list[int]) -> None:
         """Give each run of new items its place, before the item that follows it in the export."""
         known = {entry.plan_id for entry in await self._session.query(list_plan_entries, self._course)}
+        if self._outline:  # It also has the chapters of earlier imports.
+            placed = known.union(order)
+            order = [plan_id for plan_id in self._outline if plan_id in placed]
         runs = [list(run) for _is_known, run in groupby(order, known.__contains__)]
         for index, run in enumerate(runs, 1):
             if run[0] not in known:

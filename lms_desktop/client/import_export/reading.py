@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import DecodeError, msgpack
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.files.preflight import (
@@ -21,10 +21,12 @@ from lms_desktop.client.files.preflight import (
 )
 from lms_desktop.i18n import _, current_language
 from lms_desktop.import_export.courses.model import (
+    ChoiceKind,
     CourseItem,
     CourseModel,
+    ImportChoices,
     Kind,
-    LessonChoice,
+    ReadCourse,
     ReadRequest,
     ReadResponse,
     about,
@@ -36,20 +38,38 @@ READ_LIMITS: Final = ResourceLimits(seconds=600.0, memory=2 << 30)
 _CHECK_STEP: Final = 50  # items between progress reports and chances to cancel
 _MAX_BUFFERED_BYTES: Final = 8 << 20
 
-LessonChooser = Callable[[Sequence[LessonChoice]], Awaitable[Sequence[int]]]
-"""Returns the indexes of the lessons to read."""
+Chooser = Callable[[ImportChoices], Awaitable[Sequence[int]]]
+"""Returns the indexes of the chosen options. Only a choice of files may be empty."""
 
 
 @dataclass(frozen=True, slots=True)
 class CheckedCourse:
-    """A course that is ready to import. `files` has each item's usable attachments, by plan ID."""
+    """A course that is ready to import. `files` has each item's usable attachments, by plan ID.
+
+    The other fields are those of `ReadCourse`.
+    """
 
     model: CourseModel
     files: Mapping[int, tuple[CheckedFile, ...]]
+    licence: str = ""
+    outline: tuple[int, ...] = ()
 
 
-async def _choose_all(lessons: Sequence[LessonChoice]) -> Sequence[int]:
-    return range(len(lessons))
+async def choose_matching(choices: ImportChoices, searches: Sequence[str] = ()) -> Sequence[int]:
+    """Choose what has all words of any search. Without one, choose every lesson or chapter, but no file.
+
+    Raises:
+        InvalidInputError: A search matches nothing.
+    """
+    if not searches:
+        return () if choices.kind is ChoiceKind.FILES else range(len(choices.options))
+    chosen: set[int] = set()
+    for search in searches:
+        matching = {index for index, option in enumerate(choices.options) if option.matches(search)}
+        if not matching:
+            raise InvalidInputError(_("No title has these words."), location=search)
+        chosen |= matching
+    return sorted(chosen)
 
 
 async def read_course(
@@ -57,19 +77,20 @@ async def read_course(
     scratch: Path,
     on_progress: Progress = lambda done, total: None,
     limits: ResourceLimits = READ_LIMITS,
-    choose_lessons: LessonChooser = _choose_all,
+    choose: Chooser = choose_matching,
 ) -> CheckedCourse:
-    """Read a course export, a folder or lessons of OATutor. Cancelling stops the subprocess.
+    """Read a course export, a book, a folder or lessons of OATutor. Cancelling stops the subprocess.
 
     Args:
         scratch: An empty folder for unpacked files. Keep it until the import has finished.
         on_progress: Counts the lessons that have been read, or the items whose files have been checked.
-        choose_lessons: Called only for OATutor's collection.
+        choose: Called for all but course exports.
 
     Raises:
         InvalidFileError: Nothing can be read from it, or it exceeds a limit.
     """
-    model = await _read_model(source, scratch, limits, choose_lessons, on_progress)
+    course = await _read_model(source, scratch, limits, choose, on_progress)
+    model = course.model
     items = {item.plan_id: item for item in model.items}
     files = {}
     pending = [item for item in model.items if item.files]
@@ -98,12 +119,12 @@ async def read_course(
         items[item.plan_id] = item.with_notes(
             *(note.format(title=target.title) for target in targets if target and target.is_skipped)
         )
-    return CheckedCourse(replace(model, items=tuple(items.values())), files)
+    return CheckedCourse(replace(model, items=tuple(items.values())), files, course.licence, course.outline)
 
 
 async def _read_model(
-    source: Path, scratch: Path, limits: ResourceLimits, choose_lessons: LessonChooser, on_progress: Progress
-) -> CourseModel:
+    source: Path, scratch: Path, limits: ResourceLimits, choose: Chooser, on_progress: Progress
+) -> ReadCourse:
     roots = await asyncio.to_thread(lambda: [Path(realpath(path)) for path in (source, scratch)])
     process = await asyncio.to_thread(LimitedProcess, "readcourse", limits, *map(str, roots))
     language = current_language()
@@ -112,20 +133,21 @@ async def _read_model(
         result: ReadResponse = msgpack.decode(process.call(msgpack.encode(request)), type=ReadResponse)
         if isinstance(result, str):
             raise InvalidFileError(result)
-        paths = result.paths if isinstance(result, CourseModel) else ()
+        paths = result.model.paths if isinstance(result, ReadCourse) else ()
         if not all(any(map(Path(path).resolve().is_relative_to, roots)) for path in paths):
             raise DecodeError("the subprocess named a file outside the export")
         return result
 
     try:
         result = await asyncio.to_thread(call, ReadRequest(language, "open"))
-        if isinstance(result, tuple):
-            chosen = await choose_lessons(result)
-            for done, lesson in enumerate(chosen):
+        if isinstance(result, ImportChoices):
+            chosen = await choose(result) if result.options else ()
+            for done, index in enumerate(chosen):
                 on_progress(done, len(chosen))
-                await asyncio.to_thread(call, ReadRequest(language, "add", lesson))
+                await asyncio.to_thread(call, ReadRequest(language, "add", index))
+            on_progress(0, 0)
             result = await asyncio.to_thread(call, ReadRequest(language, "build"))
-        if not isinstance(result, CourseModel):
+        if not isinstance(result, ReadCourse):
             raise DecodeError("the subprocess sent no course")
         return result
     except (ResourceLimitError, DecodeError) as error:

@@ -53,6 +53,15 @@ def build_model(package: Package, source: SourceCourse) -> CourseModel:
     return _ModelBuilder(package, source).build()
 
 
+def require_item_limit(count: int) -> None:
+    """Raise `CourseFileError` if one import cannot have this many items."""
+    if count > MAX_ITEMS:
+        raise CourseFileError(
+            _("The course has more than {count} items.").format(count=format_integer(MAX_ITEMS)),
+            hint=_("Import it in parts."),
+        )
+
+
 def derive_plan_id(identity: str, title: str, key: str, part: int = 0) -> int:
     """Hash a `SourceCourse`'s identity and title with a `SourceItem`'s key."""
     digest = blake2b(encode((identity, clean_text(title), key, part)), digest_size=8).digest()
@@ -64,6 +73,7 @@ class _ModelBuilder:
         self._package = package
         self._source = source
         self._entries = {entry.key: entry for entry in (*source.entries, *source.unlisted)}
+        self._omitted = {entry.key: entry for entry in source.omitted if not entry.is_skipped}
         self._owners = {
             file: entry
             for entry in sorted(self._entries.values(), key=lambda entry: not entry.draft_reason)
@@ -101,11 +111,7 @@ class _ModelBuilder:
         items = [
             item for entry in {entry.key: entry for entry in ordered}.values() for item in self._items(entry)
         ]
-        if len(items) > MAX_ITEMS:
-            raise CourseFileError(
-                _("The course has more than {count} items.").format(count=format_integer(MAX_ITEMS)),
-                hint=_("Import it in parts."),
-            )
+        require_item_limit(len(items))
         scheme = GradingScheme()
         with reporting_errors(source.reporter(_("Grading scheme"))):
             scheme = decode(GradingScheme, encode(self._scheme()))
@@ -201,6 +207,9 @@ class _ModelBuilder:
 
     def _link(self, entry: SourceItem, resolve: Resolver, url: str) -> str | None:
         reference = resolve(url)
+        if isinstance(reference, str) and reference in self._omitted:
+            entry.notes.append(_("Its links to other chapters work once those are in the course too."))
+            return item_url(self._plan_id(self._omitted[reference]))
         target = (
             self._file_entry(reference)
             if isinstance(reference, SourceFile)

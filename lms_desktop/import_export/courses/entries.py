@@ -233,6 +233,7 @@ class SourceCourse:
     Attributes:
         identity: With the title, tells it from other courses whose entries have the same keys.
         unlisted: Entries that are in no section.
+        omitted: Entries that were not chosen. Links to them work once they are imported too.
         files: Those that no entry attaches or embeds become items of their own.
         scheme: Without categories and rules.
         categories: By `SourceItem.category`.
@@ -242,6 +243,7 @@ class SourceCourse:
     identity: str = ""
     entries: list[SourceItem] = field(default_factory=list)
     unlisted: list[SourceItem] = field(default_factory=list)
+    omitted: list[SourceItem] = field(default_factory=list)
     files: list[SourceFile] = field(default_factory=list)
     questions: list[ConvertedItem] = field(default_factory=list)
     scheme: GradingScheme = field(default_factory=GradingScheme)

@@ -6,22 +6,27 @@ from functools import partial
 from posixpath import basename, dirname
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.builder import build_model, require_item_limit
 from lms_desktop.import_export.courses.entries import SourceCourse, SourceFile, SourceItem, reporting_errors
-from lms_desktop.import_export.courses.model import Kind, about
+from lms_desktop.import_export.courses.formats import find_formats
+from lms_desktop.import_export.courses.model import (
+    ChoiceKind,
+    ImportChoice,
+    ImportChoices,
+    Kind,
+    ReadCourse,
+    about,
+)
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.parsing import QUESTION_XML, read_text, url_path
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
 
-_PRIVATE_NAME: Final = re.compile(
-    r"(?<![a-z])(sol(ution|n)?s?|answers?|answerkeys?|keys?(?=[./]|$)|mark(ing)?.?(scheme|guide)s?|exams?"
-    r"|midterms?|grades|gradebook|private|secret|hidden|drafts?|teachers?|instructors?"
-    r"|corrig[eé]s?|corrections?|r[eé]ponses|examens?)(?![a-z])",
-    re.IGNORECASE,
-)
 _ANSWER_MARKERS: Final = {
     "zip": rb"imsmanifest\.xml|moodle_backup\.xml",
     "txt": rb"\{(T|F|TRUE|FALSE|#[-\d][^{}]*|=[^{}]+)\}",  # GIFT
@@ -30,24 +35,43 @@ _ANSWER_MARKERS: Final = {
 _SEARCHED_BYTES: Final = 4 << 20
 
 
-def read_folder(package: Package) -> SourceCourse:
-    course = SourceCourse(package.title, "folder")
-    entries = _read_entries(package, course)
-    _remove_dependent_files(entries, course)
-    course.entries += _with_headings(entries)
-    for entry in course.entries:
-        if _PRIVATE_NAME.search(re.sub("(?<=[a-z])(?=[A-Z])", " ", entry.key)):
-            entry.keep_as_draft(_("Draft: its name suggests that it is not for students."))
-    return course
+class FolderReader:
+    """The `SelectiveReader` of a folder. Nothing in it says who may see a file, so the user has to."""
+
+    def __init__(self, package: Package) -> None:
+        """Raises `CourseFileError` if there are too many files."""
+        self._package = package
+        self._course = SourceCourse(package.title, "folder")
+        entries = _read_entries(package, self._course)
+        _remove_dependent_files(entries, self._course)
+        self._course.entries += _with_headings(entries)
+        require_item_limit(len(self._course.entries))
+        self._names = [
+            name for name, entry in entries.items() if not (entry.is_skipped or entry.draft_reason)
+        ]
+        self._published: set[str] = set()
+        options = tuple(ImportChoice(dirname(name), basename(name), 1) for name in self._names)
+        self.choices = ImportChoices(ChoiceKind.FILES, options)
+
+    def add(self, index: int) -> None:
+        """Publish a file, and the subheading and section above it."""
+        name = self._names[index]
+        self._published |= {name, dirname(name), name.partition("/")[0]}
+
+    def build(self) -> ReadCourse:
+        for entry in self._course.entries:
+            if entry.key not in self._published:
+                entry.keep_as_draft(_("Draft: it was not selected for students."))
+        return ReadCourse(replace(build_model(self._package, self._course), is_folder=True))
 
 
 def _read_entries(package: Package, course: SourceCourse) -> dict[str, SourceItem]:
     """Return an entry for each file, by path. Files of questions go to the course's bank instead."""
     subtitles = list(filter(is_subtitle, package.paths))
     entries: dict[str, SourceItem] = {}
-    manifests = [name for name in package.paths if name.endswith(("/imsmanifest.xml", "/moodle_backup.xml"))]
-    exports = tuple({f"{dirname(name)}/": None for name in manifests})
-    course.notes += [about(name, _("It is a course export. Import it separately.")) for name in exports]
+    formats = find_formats(package.paths)
+    exports = tuple(formats)
+    course.notes += [about(folder, str(known.refusal())) for folder, known in formats.items()]
     for name in sorted((*package.paths, *package.rejected), key=_natural_order):
         if name.startswith(exports):  # with its hidden items and students' work
             continue

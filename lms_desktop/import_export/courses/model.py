@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import Annotated, Final, Literal
+from typing import Annotated, Final, Literal, Protocol
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
@@ -165,33 +165,76 @@ class CourseModel(Struct, frozen=True, omit_defaults=True):
         return {*self.images.values(), *(file.path for item in self.items for file in item.files)}
 
 
-class LessonChoice(Struct, frozen=True):
-    """A lesson in a collection that is too large to import whole. `problems` is their number."""
+class ChoiceKind(StrEnum):
+    """What the user chooses: the lessons or chapters to import, or the files to publish."""
 
-    course: str
+    LESSONS = "lessons"
+    CHAPTERS = "chapters"
+    FILES = "files"
+
+
+class ImportChoice(Struct, frozen=True):
+    """A lesson, a chapter or a file.
+
+    Attributes:
+        group: Its course, book or folder.
+        size: The number of its problems, pages or files.
+    """
+
+    group: str
     title: str
-    problems: int
+    size: int
 
     def matches(self, search: str) -> bool:
-        """Return whether its course and title have each word of `search`."""
-        text = f"{self.course} {self.title}".casefold()
+        """Return whether its group and title have each word of `search`."""
+        text = f"{self.group} {self.title}".casefold()
         return all(word in text for word in search.casefold().split())
+
+
+class ImportChoices(Struct, frozen=True, tag=True):
+    """What a source offers, in its own order."""
+
+    kind: ChoiceKind
+    options: tuple[ImportChoice, ...]
+
+
+class ReadCourse(Struct, frozen=True, tag=True):
+    """A course, and what only its import needs to know.
+
+    Attributes:
+        licence: A localised line for each book.
+        outline: For books, the plan IDs of all items in order, including those that were not chosen.
+    """
+
+    model: CourseModel
+    licence: str = ""
+    outline: tuple[int, ...] = ()
+
+
+class SelectiveReader(Protocol):
+    """Reads a source that needs a choice. Call `add` with the index of each chosen option, then `build`."""
+
+    choices: ImportChoices
+
+    def add(self, index: int) -> None: ...
+
+    def build(self) -> ReadCourse: ...
 
 
 class ReadRequest(Struct, frozen=True):
     """A request to the `readcourse` subprocess. The response to any step may be an error message.
 
     Attributes:
-        step: "open" returns a `CourseModel`, or the `LessonChoice`s of a collection. In that case, "add"
-            converts the lesson at the index `lesson` and returns None, and "build" returns the model.
+        step: "open" returns a `ReadCourse` or `ImportChoices`. In the second case, "add" and "build" call
+            the methods of the `SelectiveReader`.
     """
 
     language: str
     step: Literal["open", "add", "build"]
-    lesson: int = 0
+    index: int = 0
 
 
-ReadResponse = CourseModel | tuple[LessonChoice, ...] | str | None
+ReadResponse = ReadCourse | ImportChoices | str | None
 
 
 def about(name: str, problem: str) -> str:

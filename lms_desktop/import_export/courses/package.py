@@ -22,13 +22,13 @@ from unicodedata import normalize
 
 from lms_desktop.documents.archives import is_file_entry, is_os_metadata, zip_entry_name
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.import_export.courses.formats import find_formats, refuse_known_file
 from lms_desktop.import_export.courses.model import CourseFileError
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 
 MAX_PACKAGE_BYTES: Final = 10_000_000_000
 """Unpacked."""
 MAX_PACKAGE_FILES: Final = 100_000
-MANIFESTS: Final = ("moodle_backup.xml", "imsmanifest.xml")
 _DISK_RESERVE: Final = 500_000_000
 _BLOCK: Final = 1 << 20
 _LOCAL_HEADER: Final = struct.Struct("<4s2xHH8xI4xHH")  # PKWARE APPNOTE 4.3.7
@@ -70,6 +70,7 @@ class Package:
         if source.is_dir():
             self._list(source)
         else:
+            refuse_known_file(source)
             self._unpack(source)
         self._remove_wrapper(is_archive=not source.is_dir())
 
@@ -161,7 +162,7 @@ class Package:
             raise CourseFileError(
                 _("The file is damaged, has a password or is not a course export."),
                 location=source.name,
-                hint=_("Choose a Moodle backup (.mbz), a Canvas export or a Common Cartridge (.imscc)."),
+                hint=_("Choose a book (.epub), a Moodle backup (.mbz) or a Common Cartridge (.imscc)."),
             )
 
     def _unpack_file(self, name: str, blocks: Iterable[bytes]) -> None:
@@ -223,16 +224,9 @@ class Package:
         roots = {name.partition("/")[0] + "/" for name in self.paths}
         if len(roots) != 1:
             return
-        if (is_archive and min(roots) == f"{self.title}/") or any(
-            min(roots) + name in self for name in MANIFESTS
-        ):
+        if (is_archive and min(roots) == f"{self.title}/") or min(roots) in find_formats(self.paths):
             self.paths = {name.removeprefix(min(roots)): path for name, path in self.paths.items()}
             self.rejected = {name.removeprefix(min(roots)): why for name, why in self.rejected.items()}
-
-
-def is_export(path: Path) -> bool:
-    """Return whether a path is a file or an unpacked export, as opposed to an ordinary folder."""
-    return any(map(os.path.isfile, (path, *(path / name for name in MANIFESTS))))
 
 
 def _oversized() -> str:

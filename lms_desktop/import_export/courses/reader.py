@@ -6,18 +6,24 @@ from msgspec import json, msgpack
 from msgspec.structs import replace
 
 from lms_desktop.i18n import _, set_language
+from lms_desktop.import_export.courses.books.epub import read_epub
+from lms_desktop.import_export.courses.books.library import BookLibrary
+from lms_desktop.import_export.courses.books.openstax import read_openstax
 from lms_desktop.import_export.courses.builder import build_model
 from lms_desktop.import_export.courses.cartridge import is_cartridge, read_cartridge
 from lms_desktop.import_export.courses.entries import reporting_errors
-from lms_desktop.import_export.courses.folder import read_folder
+from lms_desktop.import_export.courses.folder import FolderReader
+from lms_desktop.import_export.courses.formats import EPUB, OPENSTAX, find_formats
 from lms_desktop.import_export.courses.model import (
     MODEL_FILE,
     CourseFileError,
     CourseItem,
     CourseModel,
     Kind,
+    ReadCourse,
     ReadRequest,
     ReadResponse,
+    SelectiveReader,
     about,
 )
 from lms_desktop.import_export.courses.moodle import is_moodle, read_moodle
@@ -33,44 +39,47 @@ from lms_desktop.wire import encode
 _MAX_REJECTED_LISTED = 10
 
 
-def read_course(package: Package) -> CourseModel:
-    """Read any kind of export. Raises `CourseFileError` if it has nothing to import or to report."""
-    notes = []
-    model = None
-    if package.is_truncated:
-        notes.append(
-            _("The archive is incomplete, so some content is missing. Download it again if you can.")
-        )
+def _open_package(package: Package, notes: list[str]) -> CourseModel | SelectiveReader:
     if MODEL_FILE in package:
         with reporting_errors(lambda problem: notes.append(about(MODEL_FILE, problem))):
-            model = _read_own_export(package)
-    if model is None and (is_moodle(package) or is_cartridge(package)):
-        model = build_model(package, (read_moodle if is_moodle(package) else read_cartridge)(package))
+            return _read_own_export(package)
+    known = find_formats(package.paths).get("")
+    if known and known.advice:
+        raise known.refusal()
+    if known in (EPUB, OPENSTAX):
+        return BookLibrary(package, [read_epub(package)] if known == EPUB else read_openstax(package))
+    if is_moodle(package) or is_cartridge(package):
         notes += [about(*rejected) for rejected in package.rejected.items()][:_MAX_REJECTED_LISTED]
-    elif model is None:
-        if "moodle.xml" in package and b"<MOODLE_BACKUP" in package.read("moodle.xml", 200):
-            raise CourseFileError(
-                _("This backup is from Moodle 1."),
-                hint=_("Restore it in a newer Moodle, and back it up there."),
-            )
-        if has_problems(package.paths):
-            raise CourseFileError(
-                _("These are OATutor's problems, but the collection is incomplete or is not a ZIP archive."),
-                hint=_("Download it again as a ZIP archive, and choose that file."),
-            )
-        model = replace(build_model(package, read_folder(package)), is_folder=True)
-    notes += model.notes
+        return build_model(package, (read_moodle if is_moodle(package) else read_cartridge)(package))
+    if "moodle.xml" in package and b"<MOODLE_BACKUP" in package.read("moodle.xml", 200):
+        raise CourseFileError(
+            _("This backup is from Moodle 1."),
+            hint=_("Restore it in a newer Moodle, and back it up there."),
+        )
+    if has_problems(package.paths):
+        raise CourseFileError(
+            _("These are OATutor's problems, but the collection is incomplete or is not a ZIP archive."),
+            hint=_("Download it again as a ZIP archive, and choose that file."),
+        )
+    return FolderReader(package)
+
+
+def _within_limits(model: CourseModel) -> CourseModel:
+    """Skip the drafts that no course can hold. Raises `CourseFileError` if the model is empty."""
     if not (model.items or model.questions):
         raise CourseFileError(
-            " ".join([_("There is nothing to import."), *notes]), hint=_("Export it again.")
+            " ".join([_("There is nothing to import."), *model.notes]), hint=_("Export it again.")
         )
     excess = {
         item.plan_id
         for item in [item for item in model.items if item.draft_reason and not item.is_skipped][MAX_DRAFTS:]
     }
     reason = _("A course can have at most {count} drafts and scheduled items.").format(count=MAX_DRAFTS)
-    items = tuple(item.skipped(reason) if item.plan_id in excess else item for item in model.items)
-    return replace(model, items=items, notes=tuple(notes))
+    items = tuple(
+        item.skipped(reason, _("Import it in parts.")) if item.plan_id in excess else item
+        for item in model.items
+    )
+    return replace(model, items=items)
 
 
 def _read_own_export(package: Package) -> CourseModel:
@@ -94,43 +103,58 @@ def _read_own_export(package: Package) -> CourseModel:
     return replace(model, items=tuple(map(locate, model.items)), images=images)
 
 
-class _CourseReader:
+class CourseReader:
+    """Reads one source. `scratch` is an empty folder for unpacked files."""
+
     def __init__(self, source: Path, scratch: Path) -> None:
         self._source = source
         self._scratch = scratch
-        self._collection: OATutorCollection | None = None
+        self._reader: SelectiveReader | None = None
+        self._notes: list[str] = []
 
     def respond(self, data: bytes) -> bytes:
         request = msgpack.decode(data, type=ReadRequest)
         set_language(request.language)
         try:
-            return encode(self._handle(request))
+            return encode(self.handle(request))
         except CourseFileError as error:
             return encode(str(error))
         except OSError as error:
             message = _("Cannot use {path}: {reason}. Check the path and try again.")
             return encode(message.format(path=error.filename or self._source, reason=error.strerror or error))
 
-    def _handle(self, request: ReadRequest) -> ReadResponse:
+    def handle(self, request: ReadRequest) -> ReadResponse:
+        """Take one step. Raises `CourseFileError` if there is nothing to import, or `OSError`."""
         if request.step == "open":
-            return self._open()
-        assert self._collection is not None
+            opened = self._open()
+            if isinstance(opened, CourseModel):
+                return self._finish(ReadCourse(opened))
+            self._reader = opened
+            return opened.choices
+        assert self._reader is not None
         if request.step == "build":
-            return self._collection.build()
-        self._collection.add_lesson(request.lesson)
+            return self._finish(self._reader.build())
+        self._reader.add(request.index)
         return None
 
-    def _open(self) -> ReadResponse:
+    def _open(self) -> CourseModel | SelectiveReader:
         if files := OATutorFiles.open(self._source):
-            self._collection = OATutorCollection(files)
-            return self._collection.lessons
-        model = read_course(Package(self._source, self._scratch))
+            return OATutorCollection(files)
+        package = Package(self._source, self._scratch)
+        if package.is_truncated:
+            self._notes.append(
+                _("The archive is incomplete, so some content is missing. Download it again if you can.")
+            )
+        return _open_package(package, self._notes)
+
+    def _finish(self, course: ReadCourse) -> ReadCourse:
+        model = _within_limits(replace(course.model, notes=(*self._notes, *course.model.notes)))
         for path in set(self._scratch.iterdir()) - set(map(Path, model.paths)):
             filesystem.remove(path)  # including students' work
-        return model
+        return replace(course, model=model)
 
 
 def main(source: str, scratch: str) -> int:
     """Answer each `ReadRequest` with a `ReadResponse`."""
-    serve_requests(_CourseReader(Path(source), Path(scratch)).respond)
+    serve_requests(CourseReader(Path(source), Path(scratch)).respond)
     return 0

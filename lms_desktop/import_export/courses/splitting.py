@@ -2,11 +2,20 @@
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from markdown_it import MarkdownIt
 
+from lms_desktop.text.markdown import TEX
+
 T = TypeVar("T")
+_UNBREAKABLE: Final = re.compile(
+    r'<math[\s>].*?</math>|<span class="math".*?</span>|<[^<>]*>'
+    r"|!?\[[^\[\]]*\]\([^()\s]*\)(?:\{width=\d+\})?"
+    rf"|{TEX.pattern}|[^\s<$!\[\\]{{1,1000}}|\\?.",
+    re.DOTALL,
+)
+"""A formula, a tag, an image, a link, a word or one character."""
 
 
 def batched(values: Iterable[T], size: Callable[[T], int], max_size: int, max_count: int) -> list[list[T]]:
@@ -45,15 +54,23 @@ def _split_block(block: str, max_bytes: int) -> Iterator[str]:
         yield block
         return
     head = tail = ""
-    if match := re.match(r"(`{3,20}).{0,50}\n|\|.{0,500}\n[-|: ]{3,500}\n|(<table>)", block):
+    if match := re.match(r"(`{3,20}).{0,50}\n|\|.{0,500}\n[-|: ]{3,500}\n|<(table|blockquote|p)>", block):
         head = match[0]
-        tail = match[1] or ("</table>" if match[2] else "")
+        tail = match[1] or (f"</{match[2]}>" if match[2] else "")
     body = block.removeprefix(head).rstrip("\n").removesuffix(tail)
     room = max_bytes - _size(head + tail) - 2
     pieces = (
         piece
         for row in re.split(r"(?<=\n)|(?<=</tr>)", body)
-        for piece in ([row] if _size(row) <= room else re.findall(r"(?s).{1,1000}(?:\. |\Z)|.{1,1000}", row))
+        for piece in ([row] if _size(row) <= room else _split_line(row, room))
     )
     for part in batched(pieces, _size, room, room):
         yield f"{head}{''.join(part)}{tail}\n\n"
+
+
+def _split_line(line: str, max_bytes: int) -> Iterator[str]:
+    for match in _UNBREAKABLE.finditer(line):
+        if _size(match[0]) <= max_bytes:
+            yield match[0]
+        else:
+            yield from match[0]

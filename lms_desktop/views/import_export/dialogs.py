@@ -1,7 +1,6 @@
 """Dialogs that import and export a whole course."""
 
 import asyncio
-from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -19,10 +18,10 @@ from lms_desktop.client.import_export.importer import CourseImport, ImportExport
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.submissions.temp_files import create_temp_folder
 from lms_desktop.i18n import N_, _, format_integer
-from lms_desktop.import_export.courses.model import LessonChoice
+from lms_desktop.import_export.courses.model import ChoiceKind, ImportChoices
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.system.filesystem import remove_folder
-from lms_desktop.views.import_export.lesson_picker import LessonPicker
+from lms_desktop.views.import_export.picker import ImportPicker
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_folder, choose_save_path, form_field
@@ -31,6 +30,11 @@ from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.import_preview import ImportPreview
 
 _LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="licence")
+_PROMPTS: Final = {
+    ChoiceKind.LESSONS: N_("Choose lessons of OATutor. Each becomes a draft of a practice quiz."),
+    ChoiceKind.CHAPTERS: N_("Choose chapters. To add others later, import the same book again."),
+    ChoiceKind.FILES: N_("Select the files that students may see now. The others arrive as drafts."),
+}
 
 
 class _CourseFileDialog(Dialog):
@@ -76,7 +80,7 @@ class _CourseFileDialog(Dialog):
 
 
 class CourseImportDialog(_CourseFileDialog):
-    """Asks for an export or a folder, previews it, and imports it on confirmation."""
+    """Asks for a book, an export or a folder, previews it, and imports it on confirmation."""
 
     def __init__(self, parent: QWidget, context: PageContext, course: int) -> None:
         super().__init__(parent, context, "course_import", _("Import course"), _("&Import"), "visible")
@@ -85,8 +89,8 @@ class CourseImportDialog(_CourseFileDialog):
         self._first_due: QDate | None = None
         zone = DropZone(
             "course_import.file",
-            _("Drop a course export or a folder here"),
-            name_filter=N_("Course exports (*.mbz *.imscc *.zip)"),
+            _("Drop a book, a course export or a folder here"),
+            name_filter=N_("Books and course exports (*.epub *.mbz *.imscc *.zip)"),
         )
         zone.dropped.connect(self.read)
         folder = button(
@@ -109,12 +113,13 @@ class CourseImportDialog(_CourseFileDialog):
         )
         self._options = QWidget()
         self._options.setLayout(hbox(self._due_field, vbox(self._as_drafts, overdue), gap=24, stretch=1))
-        self._lessons = LessonPicker("course_import.lessons")
-        self._lessons.changed.connect(lambda: self.submit_button.setEnabled(bool(self._lessons.chosen())))
-        self._lessons.hide()
+        self._picker = ImportPicker("course_import.picker")
+        self._picker.changed.connect(self._on_choice_changed)
+        self._picker.hide()
         self._choice: asyncio.Future[list[int]] | None = None
-        """Set once the source has turned out to have lessons. It is pending while the user chooses."""
-        self.add(self._chooser, self._lessons)
+        """Pending while the user chooses."""
+        self._choice_kind: ChoiceKind | None = None
+        self.add(self._chooser, self._picker)
         self.add_pinned(self._options)
         self._options.hide()
         self._ask_for_source()
@@ -122,8 +127,8 @@ class CourseImportDialog(_CourseFileDialog):
     def _ask_for_source(self) -> None:
         self.status.setText(
             _(
-                "Choose a Moodle backup (.mbz), a Canvas export, a Common Cartridge (.imscc) or "
-                "OATutor's problems (.zip)."
+                "Choose a book (EPUB or OpenStax's source), a Moodle backup (.mbz), a Canvas export, "
+                "a Common Cartridge (.imscc) or OATutor's problems (.zip)."
             )
         )
         self._chooser.show()
@@ -132,7 +137,7 @@ class CourseImportDialog(_CourseFileDialog):
         """Preview an export or a folder."""
         self._chooser.hide()
         self.error_banner.set_message("")
-        self._choice = None
+        self._choice_kind = None
         self.set_title(_("Import course"))
         self.status.setText(_("Reading {name} ...").format(name=source.name))
         self.show_progress()
@@ -146,12 +151,10 @@ class CourseImportDialog(_CourseFileDialog):
             partial(remove_folder, scratch, ignore_errors=True),
         )
         try:
-            checked = await read_course(
-                source, scratch, self.show_progress, choose_lessons=self._choose_lessons
-            )
+            checked = await read_course(source, scratch, self.show_progress, choose=self._choose)
             job = await asyncio.to_thread(CourseImport, self.session, self._course, checked)
             report, options = await job.preview(), await job.previous_options()
-            if self._choice is not None:  # Without their questions, lessons are empty.
+            if self._choice_kind is ChoiceKind.LESSONS:  # Without their questions, lessons are empty.
                 await job.require_room()
         except BaseException:
             remove()
@@ -164,53 +167,65 @@ class CourseImportDialog(_CourseFileDialog):
             self._first_due = self._due.date()
             self._due.setDate(self._first_due.addDays(options.days))
         self._due_field.setVisible(due is not None)
-        self._as_drafts.setChecked(options.as_drafts)
+        has_options = self._choice_kind in (None, ChoiceKind.CHAPTERS)
+        self._as_drafts.setChecked(has_options and options.as_drafts)
         drafts = sum(bool(item.draft_reason) for item in items)
-        self._options.setVisible(self._choice is None)
+        self._options.setVisible(has_options)
 
         def describe() -> str:
             count = len(items) if self._as_drafts.isChecked() else drafts
             text = _(
                 "“{title}”. Items for students: {published}. Drafts, which only instructors see: {drafts}."
             )
-            return text.format(title=checked.model.title, published=len(items) - count, drafts=count)
+            text = text.format(title=checked.model.title, published=len(items) - count, drafts=count)
+            return f"{text}\n{checked.licence}".strip()
 
         self._as_drafts.toggled.connect(lambda _checked: self.status.setText(describe()))
         self.show_report(describe(), report)
         self.preview.table.setFocus()
 
-    async def _choose_lessons(self, lessons: Sequence[LessonChoice]) -> list[int]:
-        self.set_title(_("Import lessons"))
+    async def _require_lesson_support(self) -> None:
         await self.session.refresh_settings()
         if not self.session.supports(_LICENSED_QUESTION):
             raise InvalidInputError(
                 _("This school cannot store the hints and licences of OATutor's problems yet."),
                 hint=_("Ask an administrator to update all computers."),
             )
+
+    async def _choose(self, choices: ImportChoices) -> list[int]:
+        are_lessons = choices.kind is ChoiceKind.LESSONS
+        if are_lessons:
+            self.set_title(_("Import lessons"))
+            await self._require_lesson_support()
+        reading = _("Checking answers, formulas and licences ...") if are_lessons else self.status.text()
+        self._choice_kind = choices.kind
         self._choice = asyncio.get_running_loop().create_future()
         self.bar.hide()
-        self.status.setText(_("Choose lessons of OATutor. Each becomes a draft of a practice quiz."))
-        relabel(self.submit_button, _("&Check problems"))
-        self._lessons.set_lessons(lessons)
-        self._lessons.show()
-        self._lessons.search.setFocus()
+        self.status.setText(_(_PROMPTS[choices.kind]))
+        relabel(self.submit_button, _("&Check problems") if are_lessons else _("&Preview"))
+        self._picker.set_choices(choices)
+        self._picker.show()
+        self._picker.search.setFocus()
         self.update_tab_order()
         self.fit_to_content()
         chosen = await self._choice
-        self._lessons.hide()
+        self._picker.hide()
         relabel(self.submit_button, _("&Import"))
         self.submit_button.setEnabled(False)
-        self.status.setText(_("Checking answers, formulas and licences ..."))
+        self.status.setText(reading)
         self.show_progress()
         return chosen
 
-    def _submit_lessons(self, choice: asyncio.Future[list[int]]) -> None:
+    def _on_choice_changed(self) -> None:
+        self.submit_button.setEnabled(self._choice_kind is ChoiceKind.FILES or bool(self._picker.chosen()))
+
+    def _submit_choice(self, choice: asyncio.Future[list[int]]) -> None:
         self.error_banner.set_message("")
-        if self._lessons.problem_count() > MAX_BANK_ITEMS:
+        if self._choice_kind is ChoiceKind.LESSONS and self._picker.chosen_size() > MAX_BANK_ITEMS:
             message = _("A question bank holds up to {count} questions. Choose fewer lessons.")
             super().show_error(InvalidInputError(message.format(count=format_integer(MAX_BANK_ITEMS))))
         else:
-            choice.set_result(self._lessons.chosen())
+            choice.set_result(self._picker.chosen())
 
     def show_error(self, error: Exception) -> bool:
         self._options.setEnabled(True)
@@ -220,7 +235,7 @@ class CourseImportDialog(_CourseFileDialog):
 
     def submit(self) -> None:
         if self._choice is not None and not self._choice.done():
-            self._submit_lessons(self._choice)
+            self._submit_choice(self._choice)
             return
         if self._import is None:
             self.accept()
@@ -242,7 +257,7 @@ class CourseImportDialog(_CourseFileDialog):
             self.cancel_button.hide()
             relabel(self.submit_button, _("Close"))
             self.show_report(_("The import finished, with these further problems."), problems)
-        elif self._choice is not None:
+        elif self._choice_kind is ChoiceKind.LESSONS:
             self.messages.success(_("Lessons imported. Publish their drafts on the Plan tab."))
             self.accept()
         else:

@@ -15,8 +15,8 @@ async def open_item_link(context: PageContext, course: int, plan_id: int) -> Non
             context.messages.info(_("Students cannot follow this link until its item is published."))
     elif plan and plan.can_edit:
         context.messages.warning(
-            _("The linked item is no longer in this course."),
-            hint=_("Edit the text to change or remove the link."),
+            _("The linked item is not in this course."),
+            hint=_("Import it, or edit the text to change or remove the link."),
         )
     else:
         context.messages.warning(

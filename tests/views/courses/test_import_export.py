@@ -12,6 +12,25 @@ from tests.views.accessibility import find_label_problems
 from tests.views.course_page import trigger_menu_item
 
 
+def test_a_folders_files_are_drafts_unless_they_are_selected(open_app, tmp_path: Path) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    course = omar.run(create_course(session, Course("Química", "QUI", ""))).record_id
+    omar.window.shell.navigate(Route("course", course))
+    omar.press("course.setup.import")
+    omar.dialog("course_import").read(pack(tmp_path / "curso", {"Apuntes.md": "x", "Gabarito.md": "x = 4"}))
+    omar.wait_for_text("Files shown: 2. Selected for students: 0.")
+    assert omar.find("course_import.ok").isEnabled()
+    omar.type("course_import.picker.search", "apuntes")
+    omar.press("course_import.picker.all", settle=False)
+    omar.press("course_import.ok", settle=False)
+    omar.wait_for_text("Items for students: 1.")
+    omar.press("course_import.ok", settle=False)
+    omar.wait_until_closed("course_import")
+    published = {item.title: bool(item.record) for item in omar.run(load_plan(session, course)).items}
+    assert published == {"Apuntes": True, "Gabarito": False}
+
+
 def test_a_backup_is_previewed_imported_and_exported(open_app, tmp_path: Path) -> None:
     omar = open_app("A").sign_in("omar")
     session = omar.window.session

@@ -53,8 +53,8 @@ def open_archive(omar: Actor, bank: ItemBank, archive: Path) -> CourseImportDial
 def choose_lessons(omar: Actor, search: str) -> None:
     omar.wait_for_text("Choose lessons of OATutor")
     assert not omar.find("course_import.ok").isEnabled()
-    omar.type("course_import.lessons.search", search)
-    omar.press("course_import.lessons.all", settle=False)
+    omar.type("course_import.picker.search", search)
+    omar.press("course_import.picker.all", settle=False)
     omar.press("course_import.ok", settle=False)
 
 

@@ -134,7 +134,7 @@ def test_a_copied_page_shows_its_image_and_links_within_the_copy(omar: Actor) ->
     view = view_with(omar, "one\ntwo")
     omar.wait_until(lambda: image_widths(view) == [40])
     view.anchorClicked.emit(QUrl("item:3"))
-    omar.wait_for_text("no longer in this course")
+    omar.wait_for_text("is not in this course")
     view.anchorClicked.emit(QUrl("item:2"))
     view_with(omar, "Crests")
     assert omar.page.route.key == plan.find(2).record

@@ -6,16 +6,18 @@ from typing import Final, NamedTuple
 
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.quiz import QuizPlan, QuizSettings
-from lms_desktop.i18n import _, format_integer
-from lms_desktop.import_export.courses.builder import derive_plan_id
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.builder import derive_plan_id, require_item_limit
 from lms_desktop.import_export.courses.entries import SourceItem
 from lms_desktop.import_export.courses.model import (
-    MAX_ITEMS,
+    ChoiceKind,
     CourseFileError,
     CourseItem,
     CourseModel,
+    ImportChoice,
+    ImportChoices,
     Kind,
-    LessonChoice,
+    ReadCourse,
 )
 from lms_desktop.import_export.courses.oatutor.files import (
     PLANS_FILE,
@@ -45,11 +47,7 @@ class _LessonKey(NamedTuple):
 
 
 class OATutorCollection:
-    """Call `add_lesson` for each chosen lesson, and then `build`.
-
-    Attributes:
-        lessons: Those that have problems, in the order of their courses' plans.
-    """
+    """The `SelectiveReader` of the lessons that have problems, in the order of their courses' plans."""
 
     def __init__(self, files: OATutorFiles) -> None:
         """Raises `CourseFileError` if the list of lessons or of skills is unusable."""
@@ -70,10 +68,11 @@ class OATutorCollection:
         self._list_problems()
         self._keys = [key for key in self._plans if key in self._problems]
         self._require_lessons()
-        self.lessons = tuple(
-            LessonChoice(clean_title(key.course), _lesson_title(self._plans[key]), len(self._problems[key]))
+        lessons = tuple(
+            ImportChoice(clean_title(key.course), _lesson_title(self._plans[key]), len(self._problems[key]))
             for key in self._keys
         )
+        self.choices = ImportChoices(ChoiceKind.LESSONS, lessons)
         self._entries: list[SourceItem] = []
         self._questions: list[ConvertedItem] = []
 
@@ -106,17 +105,13 @@ class OATutorCollection:
                 " ".join([_("There is nothing to import."), *reasons]),
                 hint=_("Download OATutor's content again."),
             )
-        if len(self._keys) > MAX_ITEMS:
-            raise CourseFileError(
-                _("The course has more than {count} items.").format(count=format_integer(MAX_ITEMS)),
-                hint=_("Import it in parts."),
-            )
+        require_item_limit(len(self._keys))
 
-    def add_lesson(self, index: int) -> None:
-        """Convert the problems of `lessons[index]`."""
+    def add(self, index: int) -> None:
+        """Convert the problems of a lesson."""
         key = self._keys[index]
-        choice = self.lessons[index]
-        category = "/".join(part.replace("/", "-") for part in (TITLE, choice.course, choice.title))
+        choice = self.choices.options[index]
+        category = "/".join(part.replace("/", "-") for part in (TITLE, choice.group, choice.title))
         settings = LessonSettings(category, not self._plans[key].keeps_option_order, self._skills)
         first = len(self._questions)
         for number, problem in enumerate(self._problems[key], 1):
@@ -127,10 +122,10 @@ class OATutorCollection:
         entry.keep_as_draft(_("Draft: check this quiz, then publish it."))
         if held_back := len(self._questions) - first - len(usable):
             note = _("Problems held back: {count} of {total}.")
-            entry.notes.append(note.format(count=held_back, total=choice.problems))
+            entry.notes.append(note.format(count=held_back, total=choice.size))
         self._entries.append(entry)
 
-    def build(self) -> CourseModel:
+    def build(self) -> ReadCourse:
         """Return the questions, and a draft of a practice quiz for each lesson that was added."""
         questions = plan_quizzes(self._entries, [*self._questions, *self._unlisted])
         items = tuple(
@@ -145,7 +140,7 @@ class OATutorCollection:
             )
             for entry in self._entries
         )
-        return CourseModel(TITLE, items, questions, {}, GradingScheme())
+        return ReadCourse(CourseModel(TITLE, items, questions, {}, GradingScheme()))
 
 
 def _lesson_title(lesson: OATutorLesson) -> str:

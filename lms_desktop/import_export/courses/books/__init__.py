@@ -1,0 +1,1 @@
+"""Reads textbooks: EPUB, and the CNXML source of OpenStax."""

@@ -1,0 +1,273 @@
+"""Lists the chapters of a package's books, and makes a course of the chosen ones."""
+
+from collections.abc import Collection, Iterator
+from html import escape
+from itertools import chain
+from posixpath import basename
+from typing import Final
+
+from lxml import etree
+from msgspec.structs import replace
+
+from lms_desktop.file_types import file_extension
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.books.book import STAFF_ONLY, BookChapter, BookPage, SourceBook
+from lms_desktop.import_export.courses.books.trees import WINDOWS_1252, detach, is_blank, new_element
+from lms_desktop.import_export.courses.builder import build_model, derive_plan_id, require_item_limit
+from lms_desktop.import_export.courses.entries import SourceCourse, SourceFile, SourceItem
+from lms_desktop.import_export.courses.model import (
+    ChoiceKind,
+    CourseFileError,
+    CourseModel,
+    ImportChoice,
+    ImportChoices,
+    Kind,
+    ReadCourse,
+)
+from lms_desktop.import_export.courses.package import Package
+from lms_desktop.import_export.courses.parsing import clean_title, url_path
+from lms_desktop.import_export.questions.xml_tree import Element
+from lms_desktop.school.limits import MAX_PAGE_LENGTH
+from lms_desktop.text.html_to_markdown import image_suffix, web_link
+from lms_desktop.text.markdown import list_marker
+
+_SOURCE_EXTENSIONS: Final = frozenset({"xhtml", "html", "htm", "xml", "cnxml", "opf", "ncx"})
+"""Never attached as files, because they may hold solutions."""
+_MAX_FORMULA_BYTES: Final = MAX_PAGE_LENGTH - 1_000
+_CONTEXT_LENGTH: Final = 100
+_LICENCE_LENGTH: Final = 400
+
+
+class BookLibrary:
+    """The `SelectiveReader` of one book or a bundle."""
+
+    def __init__(self, package: Package, books: list[SourceBook]) -> None:
+        """Raises `CourseFileError` if no page is readable, or there are too many."""
+        pages = [page for book in books for chapter in book.chapters for page in chapter.pages]
+        self._notes = [note for book in books for note in book.notes]
+        if all(page.problem or is_blank(page.body) for page in pages):
+            reasons = self._notes or [page.problem for page in pages if page.problem][:1]
+            message = " ".join(dict.fromkeys([_("No page of this book can be read."), *reasons]))
+            raise CourseFileError(message, hint="" if self._notes else _("Download it again."))
+        require_item_limit(len(pages))
+        self._books = [_BookCourse(package, book) for book in books]
+        self._sections = [section for book in self._books for section in book.sections]
+        self._chosen: set[SourceItem] = set()
+        choices = tuple(choice for book in self._books for choice in book.list_chapters())
+        self.choices = ImportChoices(ChoiceKind.CHAPTERS, choices)
+
+    def add(self, index: int) -> None:
+        self._chosen.add(self._sections[index])
+
+    def build(self) -> ReadCourse:
+        """Each book's chapters are followed by a section with its licence. At least one must be chosen."""
+        parts = [book.build(self._chosen) for book in self._books if self._chosen & book.sections.keys()]
+        items = tuple(item for part in parts for item in part.model.items)
+        require_item_limit(len(items))
+        notes = [*self._notes, *(note for part in parts for note in part.model.notes)]
+        notes.append(_("Solutions become drafts only where the book marks them. Check the pages for others."))
+        model = replace(
+            parts[0].model,
+            title=clean_title(", ".join(part.model.title for part in parts)),
+            items=items,
+            images={url: path for part in parts for url, path in part.model.images.items()},
+            notes=tuple(dict.fromkeys(notes)),
+        )
+        licence = "\n".join(part.licence for part in parts)
+        return ReadCourse(model, licence, tuple(plan_id for part in parts for plan_id in part.outline))
+
+
+class _BookCourse:
+    """The entries of a whole book. `sections` has each chapter's pages, by its section."""
+
+    def __init__(self, package: Package, book: SourceBook) -> None:
+        self._package = package
+        self._book = book
+        self._keys: dict[str, str] = {}  # of entries, by the addresses in them
+        self._unplaced: list[str] = []  # addresses in empty pages, which lead to the next page
+        self.sections: dict[SourceItem, list[SourceItem]] = {}
+        part = ""
+        for chapter in book.chapters:
+            entries = [entry for page in chapter.pages for entry in self._page_entries(page)]
+            if entries:
+                self.sections[self._section(chapter, entries, chapter.part or part)] = entries
+            part = "" if entries else chapter.title
+
+    def list_chapters(self) -> Iterator[ImportChoice]:
+        for section, entries in self.sections.items():
+            pages = sum(entry.published for entry in entries)
+            yield ImportChoice(clean_title(self._book.title), clean_title(section.title), pages)
+
+    def build(self, chosen: Collection[SourceItem]) -> ReadCourse:
+        book = self._book
+        course = SourceCourse(book.title, book.identity)
+        rights = list(filter(None, book.rights))
+        rights = rights or [_("The book declares no licence. Check its copyright page before you share it.")]
+        ordered, omitted = self._arrange(chosen)
+        ordered += self._licence_entries(rights)
+        course.entries = [entry for entry in ordered if entry not in omitted]
+        course.omitted = list(omitted)
+        if self._package.is_truncated:
+            for entry in course.entries:
+                entry.keep_as_draft(_("Draft: the book is incomplete."))
+        model = build_model(self._package, course)
+        licence = _("Licence of “{title}”: {licence}").format(
+            title=model.title, licence=clean_title(" · ".join(rights), _LICENCE_LENGTH)
+        )
+        return ReadCourse(model, licence, self._outline(ordered, model))
+
+    def _arrange(self, chosen: Collection[SourceItem]) -> tuple[list[SourceItem], set[SourceItem]]:
+        """Return all entries in order, and those to omit.
+
+        Solutions get a section of their own, so that publishing a chapter cannot reveal them.
+        """
+        omitted: set[SourceItem] = set()
+        for section in self.sections.keys() - chosen:
+            omitted.update([section, *self.sections[section]])
+        entries = [entry for section, pages in self.sections.items() for entry in (section, *pages)]
+        private = [entry for entry in entries if not entry.published]
+        heading = SourceItem(
+            "section/staff", Kind.SECTION, _("Solutions and teaching notes"), published=False
+        )
+        heading.keep_as_draft(_("Draft: it contains only drafts."))
+        if omitted.issuperset(private):
+            omitted.add(heading)
+        return [entry for entry in entries if entry.published] + [heading, *private], omitted
+
+    def _outline(self, entries: list[SourceItem], model: CourseModel) -> tuple[int, ...]:
+        """List the whole book, with the items that the builder added after the entry that they follow."""
+        plan_ids = [derive_plan_id(self._book.identity, self._book.title, entry.key) for entry in entries]
+        groups = {plan_id: [plan_id] for plan_id in plan_ids}
+        group: list[int] = []
+        for item in model.items:
+            if item.plan_id in groups:
+                group = groups[item.plan_id]
+            else:
+                group.append(item.plan_id)
+        return tuple(chain.from_iterable(groups.values()))
+
+    def _licence_entries(self, rights: list[str]) -> list[SourceItem]:
+        """An ordinary page, so that copies and exports of the course carry it."""
+        book = self._book
+        changes = _(
+            "This course has all or part of the book, converted to pages. Staff may have edited them."
+        )
+        lines = dict.fromkeys(filter(None, (book.title, *book.credits, *rights, changes)))
+        page = SourceItem("licence", Kind.PAGE, _("Authors and licence"))
+        page.html.append(("".join(map(_paragraph, lines)), self._resolve))
+        return [
+            SourceItem("section/licence", Kind.SECTION, _("About “{title}”").format(title=book.title)),
+            page,
+        ]
+
+    def _section(self, chapter: BookChapter, entries: list[SourceItem], part: str) -> SourceItem:
+        section = SourceItem(f"section/{chapter.pages[0].key}", Kind.SECTION, chapter.title)
+        section.html.append((_paragraph(part), self._resolve))
+        if all(entry.is_skipped for entry in entries):
+            section.skip(_("It is empty."))
+        elif all(entry.draft_reason or entry.is_skipped for entry in entries):
+            section.keep_as_draft(_("Draft: it contains only drafts."))
+        return section
+
+    def _page_entries(self, page: BookPage) -> Iterator[SourceItem]:
+        """Yield what students read, and then a draft with what is for staff."""
+        entry = SourceItem(page.key, Kind.PAGE, page.title, draft_reason=page.draft_reason)
+        entry.notes += page.notes
+        if page.problem:
+            entry.skip(page.problem)
+            self._keys[page.key] = entry.key
+            yield entry
+            return
+        private = _take_private(page.body)
+        self._unplaced += [page.key, *page.body.xpath(".//@id")]
+        if page.notes or not is_blank(page.body):
+            yield self._fill(entry, page.body, page.css)
+        if not is_blank(private):
+            title = _("{title}: solutions and teaching notes").format(title=page.title)
+            draft = SourceItem(f"staff/{page.key}", Kind.PAGE, title, published=False)
+            draft.keep_as_draft(_("Draft: the book marks it as being for teachers."))
+            self._unplaced += private.xpath(".//@id")
+            yield self._fill(draft, private, page.css)
+
+    def _fill(self, entry: SourceItem, body: Element, css: str) -> SourceItem:
+        for target in self._unplaced:
+            self._keys.setdefault(str(target), entry.key)
+        self._unplaced = []
+        for link in body.iter("a"):
+            if self._keys.get(link.get("href")) == entry.key:  # Pages have no anchors.
+                del link.attrib["href"]
+        for formula in body.findall(".//math"):
+            source = etree.tostring(formula, encoding="utf-8", with_tail=False)
+            if len(b" ".join(source.split())) > _MAX_FORMULA_BYTES:
+                formula.addprevious(new_element("span", "[…]"))
+                detach(formula)
+                entry.notes.append(_("A formula that is larger than a page is shown as […]."))
+        _protect_dollars(body)
+        html = etree.tostring(body, encoding="unicode", method="html").translate(WINDOWS_1252)
+        entry.html.append((f"<style>{css}</style>{html}", self._resolve))
+        return entry
+
+    def _resolve(self, url: str) -> SourceFile | str | None:
+        member = url_path(url)
+        if member in self._package and file_extension(member) not in _SOURCE_EXTENSIONS:
+            is_page = url.partition("#")[0] in self._keys
+            if not is_page or image_suffix(self._package.read(member, 12)):
+                return SourceFile(basename(member), member)
+        return self._keys.get(url) or self._keys.get(url.partition("#")[0])
+
+
+def _paragraph(text: str) -> str:
+    is_url = web_link(text) and " " not in text
+    return f'<p><a href="{escape(text)}">{escape(text)}</a></p>' if is_url else f"<p>{escape(text)}</p>"
+
+
+def _take_private(body: Element) -> Element:
+    """Move what is for staff into a new element. Each piece gets a heading that says where it was."""
+    private = new_element("div")
+    elements = body.xpath(f".//*[@{STAFF_ONLY} and not(ancestor::*[@{STAFF_ONLY}])]")
+    markers = list(map(_list_marker, elements))  # before any item leaves its list
+    for element, marker in zip(elements, markers, strict=True):
+        place = element.get(STAFF_ONLY) or f"{_describe_place(element)} {marker}"
+        detach(element)
+        for inner in element.xpath(f"descendant-or-self::*[@{STAFF_ONLY}]"):  # often hidden until clicked
+            for name in ("hidden", "style", "class"):
+                inner.attrib.pop(name, None)
+        if not is_blank(element):
+            private.extend([new_element("h3", place), element])
+    return private
+
+
+def _list_marker(element: Element) -> str:
+    parent = element.getparent()
+    start = parent.get("start", "1")
+    if parent.tag != "ol" or not start.isdecimal():
+        return ""
+    return f"({list_marker(parent.get('type', ''), int(start) + parent.index(element))})"
+
+
+def _describe_place(element: Element) -> str:
+    before = element.xpath("preceding::text()[normalize-space() and not(ancestor::math)][1]")
+    if not before:
+        return ""
+    words = " ".join(before[0].translate(WINDOWS_1252).split())
+    quotation = words if len(words) <= _CONTEXT_LENGTH else f"…{words[-_CONTEXT_LENGTH:]}"
+    return _("After “{text}”").format(text=quotation)
+
+
+def _protect_dollars(body: Element) -> None:
+    """Isolate each dollar sign in a page that uses MathML. The text between two would be read as TeX."""
+    if body.find(".//math") is None:
+        return
+    for text in body.xpath(".//text()[contains(., '$') and not(ancestor::math)]"):
+        owner = text.getparent()
+        first, *others = text.split("$")
+        wrapper = new_element("span", first)
+        for other in others:
+            wrapper.append(new_element("span", "$"))
+            wrapper[-1].tail = other
+        if text.is_tail:
+            owner.tail = None
+            owner.addnext(wrapper)
+        else:
+            owner.text = None
+            owner.insert(0, wrapper)

@@ -1,0 +1,68 @@
+"""Edits lxml trees without losing the text that follows an element."""
+
+from typing import Final
+
+from lxml import etree
+
+from lms_desktop.import_export.questions.xml_tree import Element
+
+HEADINGS: Final = ("h1", "h2", "h3", "h4", "h5", "h6")
+_EMBEDDED: Final = ("img", "svg", "math", "object", "embed", "iframe", "audio", "video", "canvas", "script")
+WINDOWS_1252: Final = {code: bytes([code]).decode("cp1252", "ignore") for code in range(0x80, 0xA0)}
+"""For `str.translate`. Books have C1 controls for dashes and quotes, and HTML reads `&#x96;` that way too."""
+
+
+def text_of(element: Element) -> str:
+    """Return all text inside an element, on one line."""
+    return " ".join("".join(element.itertext()).translate(WINDOWS_1252).split())
+
+
+def has_embedded_content(element: Element) -> bool:
+    return next(element.iter(*_EMBEDDED), None) is not None
+
+
+def is_blank(element: Element) -> bool:
+    return not (any(map(str.strip, element.itertext())) or has_embedded_content(element))
+
+
+def new_element(tag: str, text: str = "", **attributes: str) -> Element:
+    element = etree.Element(tag, attributes)
+    element.text = text
+    return element
+
+
+def prepend(parent: Element, element: Element) -> None:
+    """Insert an element before all of the parent's content."""
+    element.tail = parent.text
+    parent.text = None
+    parent.insert(0, element)
+
+
+def detach(element: Element) -> None:
+    """Take an element out of its tree, if it is in one. The text after it stays."""
+    parent = element.getparent()
+    if parent is None:
+        return
+    previous = element.getprevious()
+    if previous is None:
+        parent.text = (parent.text or "") + (element.tail or "")
+    else:
+        previous.tail = (previous.tail or "") + (element.tail or "")
+    element.tail = None
+    parent.remove(element)
+
+
+def split_before(element: Element) -> Element:
+    """Move an element and all that follows it into copies of its ancestors, and return their root."""
+    moved = [element, *element.itersiblings()]
+    for ancestor in list(element.iterancestors()):
+        copy = etree.Element(ancestor.tag, ancestor.attrib)
+        copy.attrib.pop("id", None)
+        copy.extend(moved)
+        copy.tail = ancestor.tail
+        ancestor.tail = None
+        start = ancestor.get("start", "1")
+        if ancestor.tag == "ol" and start.isdecimal():
+            copy.set("start", str(int(start) + len(ancestor)))
+        moved = [copy, *ancestor.itersiblings()]
+    return moved[0]

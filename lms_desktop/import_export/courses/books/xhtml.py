@@ -1,0 +1,201 @@
+"""Turns an EPUB's content documents into plain HTML.
+
+Meanings come from the EPUB Structural Semantics Vocabulary (https://www.w3.org/TR/epub-ssv-11/),
+DPUB-ARIA and the markup that OpenStax and Siyavula generate from CNXML, and never from wording.
+"""
+
+import re
+from base64 import b64encode
+from collections.abc import Mapping
+from copy import deepcopy
+from html import unescape
+from typing import Final
+
+from lxml import etree
+
+from lms_desktop.i18n import _
+from lms_desktop.import_export.courses.books.book import (
+    STAFF_ONLY,
+    BookPage,
+    address,
+    classes,
+    is_teacher_note,
+    resolve_url,
+)
+from lms_desktop.import_export.courses.books.trees import detach, new_element, prepend, text_of
+from lms_desktop.import_export.courses.model import CourseFileError
+from lms_desktop.import_export.courses.package import Package
+from lms_desktop.import_export.courses.parsing import child, read_text, url_path
+from lms_desktop.import_export.questions.xml_tree import Element
+
+_TYPE: Final = "data-epub-type"
+_ANSWER_TYPES: Final = frozenset({"answer", "answers", "feedback"})
+_NOTE_TYPES: Final = frozenset({"footnote", "endnote", "rearnote", "note"})
+_MATHML: Final = "http://www.w3.org/1998/Math/MathML"
+_SHAPES: Final = ("path", "text", "line", "rect", "circle", "ellipse", "polygon", "polyline", "use")
+_MAX_CSS_BYTES: Final = 200_000
+_MAX_PAGE_NUMBER_LENGTH: Final = 10
+
+
+def semantics(element: Element) -> set[str]:
+    """Return what an element's `epub:type` and `role` declare it to be, without prefixes."""
+    values = f"{element.get(_TYPE, '')} {element.get('role', '')}".split()
+    return {value.rpartition(":")[2].removeprefix("doc-") for value in values}
+
+
+def parse_document(package: Package, member: str) -> Element:
+    """Parse a file as XML, or else as HTML, and remove its namespaces. Raises `CourseFileError`."""
+    data = re.sub(rb"&\w+;", _numeric_reference, package.read(member).lstrip())
+    options = {"remove_comments": True, "remove_pis": True, "huge_tree": True}
+    try:
+        root = etree.fromstring(data, etree.XMLParser(resolve_entities="internal", **options))
+    except etree.XMLSyntaxError:
+        html = read_text(package, member).encode()
+        root = etree.fromstring(html or b" ", etree.HTMLParser(encoding="utf-8", **options))
+    if root is None:
+        raise CourseFileError(_("The file cannot be read."), location=member)
+    for element in root.iter("*"):
+        element.tag = re.split("[}:]", element.tag)[-1]
+        attributes = element.items()
+        element.attrib.clear()
+        for name, value in attributes:
+            local_name = re.split("[}:]", name)[-1]
+            if re.fullmatch(r"[a-zA-Z][\w-]*", local_name):
+                element.set(_TYPE if local_name == "type" != name else local_name, value)
+    etree.cleanup_namespaces(root)
+    return root
+
+
+def _numeric_reference(entity: re.Match[bytes]) -> bytes:
+    """EPUB 2 uses the entities of XHTML's DTD, which is not loaded."""
+    text = unescape(entity[0].decode())
+    return entity[0] if text.endswith(";") else "".join(f"&#{ord(char)};" for char in text).encode()
+
+
+def read_document(package: Package, page: BookPage) -> None:
+    """Fill an empty page from the XHTML or SVG file that its key names. Raises `CourseFileError`."""
+    member = url_path(page.key)
+    root = parse_document(package, member)
+    page.title = text_of(child(root, "head/title")) or page.title
+    page.css = _read_styles(package, root, member)
+    for head in root.findall("head"):
+        detach(head)
+    page.body.append(root)
+    for svg in page.body.xpath(".//svg[not(ancestor::svg)]"):
+        _replace_svg(svg, page.notes)
+    for element in page.body.xpath(".//*[not(ancestor::math)]"):
+        _use_addresses(element, member)
+        _simplify(element)
+        if _is_private(element):
+            element.set(STAFF_ONLY, "")
+
+
+def _read_styles(package: Package, root: Element, member: str) -> str:
+    """Many books mark italics, subscripts and the numbering of lists only with classes."""
+    links = root.xpath("head/link[@rel='stylesheet']/@href")
+    names = [url_path(resolve_url(link, member)) for link in links]
+    sheets = [
+        package.read(name, _MAX_CSS_BYTES).decode(errors="replace") for name in names if name in package
+    ]
+    css = "\n".join(sheets + root.xpath("head/style/text()"))
+    return re.sub("@(charset|import|namespace)[^;]*;|</", "", css)
+
+
+def _is_private(element: Element) -> bool:
+    if element.get("data-type") == "solution":  # OpenStax's HTML
+        return not element.xpath("ancestor::*[@data-type='example' or contains(@class, 'worked-example')]")
+    if semantics(element) & _ANSWER_TYPES or is_teacher_note(element):
+        return True
+    if "solution" in classes(element):  # Siyavula's
+        return any("problemset" in classes(ancestor) for ancestor in element.iterancestors())
+    return "teachers-guide" in classes(element)
+
+
+def _use_addresses(element: Element, member: str) -> None:
+    if element.tag == "math":
+        return
+    if name := element.get("id") or (element.tag == "a" and element.get("name")):
+        element.set("id", address(member, name))
+    for attribute in ("href", "src", "data"):
+        if url := element.get(attribute):
+            element.set(attribute, resolve_url(url, member))
+
+
+def _simplify(element: Element) -> None:
+    """Replace what only a reading system understands."""
+    if element.tag in ("html", "body", "noscript"):
+        element.tag = "div"
+    elif element.tag == "br" and not element.xpath("ancestor::pre"):  # separates the words of a title
+        element.tail = f" {element.tail or ''}"
+    elif element.tag == "object" and not element.get("type", "").startswith("image/"):
+        prepend(element, new_element("object", data=element.get("data", "")))
+        element.tag = "div"  # shows the fallback content
+    elif element.tag == "rt":
+        prepend(element, new_element("span", "("))
+        element.append(new_element("span", ")"))
+    elif element.tag == "switch":
+        usable = element.xpath("case[@required-namespace = $name] | default", name=_MATHML)
+        element[:] = usable[:1] or element[:]
+    elif "pagebreak" in semantics(element) and len(text_of(element)) <= _MAX_PAGE_NUMBER_LENGTH:
+        element.text = None
+
+
+def _replace_svg(svg: Element, notes: list[str]) -> None:
+    """Make a drawing an image. The files that it shows, as on most covers, become images of their own."""
+    description = text_of(child(svg, "title")) or text_of(child(svg, "desc"))
+    urls = []
+    for image in svg.xpath(".//image[@href]"):
+        urls.append(image.get("href"))
+        detach(image)
+    foreign = svg.findall(".//foreignObject")
+    for element in foreign:
+        detach(element)
+        element.tag = "div"
+    if next(svg.iter(*_SHAPES), None) is not None:
+        if urls or foreign:
+            notes.append(_("The layers of a drawing are shown one after another."))
+        source = etree.tostring(svg, with_tail=False).replace(b" href=", b" xlink:href=")
+        namespaces = b'xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink"'
+        source = re.sub(rb' xmlns(:xlink)?="[^"]*"', b"", source).replace(b"<svg", b"<svg " + namespaces, 1)
+        urls.append(f"data:image/svg+xml;base64,{b64encode(source).decode()}")
+    svg.tag = "span"
+    svg.text = None
+    width = svg.get("width", "")
+    svg[:] = [new_element("img", src=url, alt=description, width=width) for url in urls] + foreign
+
+
+def move_footnotes(pages: list[BookPage], elements: Mapping[str, Element]) -> None:
+    """Put each note at the end of the pages that refer to it. `elements` are the book's, by address."""
+    originals = []
+    for page in pages:
+        copied = set()
+        for link in page.body.findall(".//a[@href]"):
+            note = elements.get(link.get("href"))
+            if note is None or "noteref" not in semantics(link) or not _is_public_note(note):
+                continue
+            private = link.xpath(f"ancestor::*[@{STAFF_ONLY}]")
+            destination = private[0] if private else page.body
+            if (note, destination) not in copied:
+                copied.add((note, destination))
+                destination.append(_copy_note(note, text_of(link)))
+            link.tag = "sup"
+            if private or note.tag != "li":  # A list of endnotes keeps its numbering.
+                originals.append(note)
+    for note in originals:
+        note.clear(keep_tail=True)
+
+
+def _is_public_note(element: Element) -> bool:
+    is_note = element.tag in ("li", "aside") or bool(semantics(element) & _NOTE_TYPES)
+    return is_note and not element.xpath(f"ancestor-or-self::*[@{STAFF_ONLY}]")
+
+
+def _copy_note(note: Element, marker: str) -> Element:
+    copy = deepcopy(note)
+    copy.tag = "blockquote"
+    copy.tail = None
+    copy.attrib.clear()  # A pop-up note is often hidden.
+    if text_of(copy).partition(" ")[0].strip("[].") != marker.strip("[]."):
+        starts_with_paragraph = len(copy) and copy[0].tag == "p" and not (copy.text or "").strip()
+        prepend(copy[0] if starts_with_paragraph else copy, new_element("sup", f"{marker} "))
+    return copy

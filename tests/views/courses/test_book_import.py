@@ -1,0 +1,132 @@
+"""A school without content imports a textbook, and a student learns from it."""
+
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QUrl
+
+from lms_desktop.client.courses.copy import copy_course, preview_copy
+from lms_desktop.client.courses.course import create_course, enrol
+from lms_desktop.client.courses.plan import load_plan
+from lms_desktop.client.courses.sources import list_documents
+from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.school.courses.courses import Course
+from lms_desktop.text.markdown import item_url
+from lms_desktop.views.screen.item_routes import item_route
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.viewer.rich_text_view import RichTextView
+from tests.support.books import LICENCE, openstax_book
+from tests.support.course_exports import pack, read_source
+from tests.support.templates import Template, Templates
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+from tests.views.course_page import trigger_menu_item
+from tests.views.runner import Runner
+from tests.views.school import SEED_TIMEOUT_S
+
+
+async def _add_people(school: DemoSchool) -> None:
+    await school.add_people(await school.create())
+
+
+_EMPTY = Template("without-courses", _add_people)
+
+
+@pytest.fixture
+def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
+    with templates.copy(_EMPTY, run=lambda work: run(work, timeout_s=SEED_TIMEOUT_S)) as (school, _):
+        yield school
+
+
+def import_chapters(omar: Actor, course: int, book: Path, *searches: str) -> None:
+    omar.window.shell.navigate(Route("course", course))
+    omar.settle()
+    trigger_menu_item(omar, "course.more", "Import")
+    omar.press("course_import.file.choose")
+    omar.choose_file(book)
+    omar.wait_for_text("Choose chapters")
+    assert not omar.find("course_import.ok").isEnabled()
+    assert find_label_problems(omar.dialog("course_import")) == []
+    for search in searches:
+        omar.find("course_import.picker.search").setText(search)
+        omar.press("course_import.picker.all", settle=False)
+    omar.press("course_import.ok", settle=False)
+    omar.wait_for_text(LICENCE)
+    omar.press("course_import.ok", settle=False)
+    omar.wait_until_closed("course_import")
+
+
+def titles(actor: Actor, course: int) -> list[str]:
+    return [item.title for item in actor.run(load_plan(actor.window.session, course)).items]
+
+
+def wait_for_page(actor: Actor, text: str) -> RichTextView:
+    def views() -> list[RichTextView]:
+        return [view for view in actor.page.findChildren(RichTextView) if text in view.plain_text()]
+
+    actor.wait_until(views)
+    return views()[0]
+
+
+@pytest.mark.usefixtures("tutor_host")
+def test_a_student_reads_three_chapters_and_asks_the_tutor(
+    open_app: Callable[..., Actor], tmp_path: Path
+) -> None:
+    omar = open_app("A").sign_in("omar")
+    course = omar.run(create_course(omar.window.session, Course("Physics", "PHY", ""))).record_id
+    import_chapters(omar, course, pack(tmp_path / "book.zip", openstax_book()), "motion", "forces", "heat")
+
+    mia = open_app("B").sign_in("mia")
+    session = mia.window.session
+    omar.run(enrol(omar.window.session, course=course, students=(session.person.number,)))
+    mia.settle()
+    plan = mia.run(load_plan(session, course))
+    items = {item.title: item for item in plan.items}
+    documents = [document.title for document in mia.run(list_documents(session, course=course))]
+    assert not any("teaching notes" in title or "Light" in title for title in (*items, *documents))
+    mia.window.shell.navigate(item_route(plan, items["1.1 Motion"]))
+    view = wait_for_page(mia, "How fast is the cart?")
+    mia.wait_until(lambda: view.toHtml().count("<img") == 2)  # the formula and the figure
+    assert "SECRET" not in view.plain_text()
+    view.anchorClicked.emit(QUrl(item_url(items["2.1 Forces"].plan_id)))
+    wait_for_page(mia, "Friction is a force")
+    mia.window.shell.navigate(item_route(plan, items["3.1 Heat"]))
+    wait_for_page(mia, "Heat flows")
+
+    mia.window.shell.navigate(Route("course", course))
+    mia.press("course.ask")
+    page = mia.page
+
+    def has_read_the_book() -> bool:
+        state = page._state
+        return state is not None and state.state == "ready" and state.total >= len(documents)
+
+    mia.run.until(has_read_the_book, timeout_s=SEED_TIMEOUT_S)
+    page.composer.setPlainText("What is friction?")
+    mia.press("ask.send", settle=False)
+    mia.wait_for_text("Related to this course")
+    mia.wait_until(lambda: not page._chat.is_running)
+    sources = page._chat.states[0].sources
+    assert sources[0].title == "2.1 Forces"
+    assert not any("SECRET" in source.quote for source in sources)
+
+
+def test_later_chapters_take_their_places_and_the_licence_travels(
+    open_app: Callable[..., Actor], tmp_path: Path
+) -> None:
+    omar = open_app("A").sign_in("omar")
+    session = omar.window.session
+    course = omar.run(create_course(session, Course("Physics", "PHY", ""))).record_id
+    book = pack(tmp_path / "book.zip", openstax_book())
+    import_chapters(omar, course, book, "forces", "heat")
+    import_chapters(omar, course, book, "motion", "heat", "light")
+    assert titles(omar, course) == [item.title for item in read_source(book, tmp_path).model.items]
+
+    preview = omar.run(preview_copy(session, course=course, days=365))
+    copy, _problems = omar.run(copy_course(session, plan=preview, content=Course("Next year", "PHY2", "")))
+    omar.run(export_course(session, course=copy, path=tmp_path / "out.imscc"))
+    exported = read_source(tmp_path / "out.imscc", tmp_path).model.items
+    assert any(LICENCE in item.text and not item.draft_reason for item in exported)
+    assert [bool(item.draft_reason) for item in exported if "SECRET" in item.text] == [True, True]
