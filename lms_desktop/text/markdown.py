@@ -95,11 +95,14 @@ def content_to_html(text: str) -> str:
     return str(_parser(False, True).render(text))
 
 
-def has_link_definitions(text: str) -> bool:
-    """Return whether course content has lines such as `[1]: https://...`, which leave no trace in HTML."""
+def has_unrendered_text(text: str) -> bool:
+    """Return whether course content has text that leaves no trace in HTML.
+
+    That is a line such as `[1]: https://...`, or words after the language of a code block.
+    """
     environment: dict[str, Any] = {}
-    _parser(False, True).parse(text if "]:" in text else "", environment)
-    return bool(environment.get("references"))
+    tokens = _parser(False, True).parse(text if re.search(r"\]:|```|~~~", text) else "", environment)
+    return bool(environment.get("references")) or any(len(token.info.split()) > 1 for token in tokens)
 
 
 def is_hidden_element(tag: str, attributes: Mapping[str, str]) -> bool:
@@ -178,8 +181,12 @@ def _as_entities(pattern: str, text: str) -> str:
 def _parser(is_message: bool, is_content: bool) -> MarkdownIt:
     from markdown_it import MarkdownIt  # slow to import, and the ledger needs only this module's patterns
 
+    from lms_desktop.text.markdown_tables import parse_table
+
+    verbatim = re.compile(rf"(?<!`)(?P<ticks>`++).+?(?P=ticks)|{_MATHML.pattern}|{TEX.pattern}|\\.")
     parser = MarkdownIt("commonmark", {"html": not is_message, "breaks": is_message or is_content})
     parser.enable(["table", "strikethrough"])
+    parser.block.ruler.at("table", partial(parse_table, verbatim), {"alt": ["paragraph", "reference"]})
     parser.block.ruler.before(
         "table", "formula", partial(_formula_block, not is_content), {"alt": ["paragraph"]}
     )

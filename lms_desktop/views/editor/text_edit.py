@@ -37,7 +37,7 @@ from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.editable import MarkdownWriter, is_editable, normalise, read_html
 from lms_desktop.text.html_blocks import Block, Span, leaves
 from lms_desktop.text.html_to_markdown import Conversion, block_html
-from lms_desktop.text.markdown import IMAGE_URL, content_to_html, has_link_definitions
+from lms_desktop.text.markdown import IMAGE_URL, content_to_html, has_unrendered_text
 from lms_desktop.views.editor import commands
 from lms_desktop.views.editor.clipboard import (
     OWN_HTML,
@@ -72,7 +72,7 @@ from lms_desktop.views.widgets.theme import theme
 
 MAX_LINES = 17  # a taller field scrolls
 RELAYOUT_DELAY_MS = 30
-MAX_NOTES = 4
+MAX_NOTES = 6
 _UNSTORABLE = re.compile(f"[\0-\x08\x0b-\x1f{FORBIDDEN_CHARACTERS}]")
 T = TypeVar("T")
 
@@ -179,7 +179,7 @@ class RichTextEdit(QTextEdit):
         self.setCurrentCharFormat(QTextCharFormat())
 
     def _show_formatted(self, text: str) -> bool:
-        if not is_editable(html := type(self).to_html(text)) or has_link_definitions(text):
+        if not is_editable(html := type(self).to_html(text)) or has_unrendered_text(text):
             return False
         self._reset(is_source=False)
         blocks = read_html(html)

@@ -21,6 +21,7 @@ from PySide6.QtGui import (
     QTextCursor,
     QTextDocument,
     QTextFrameFormat,
+    QTextOption,
 )
 from PySide6.QtWidgets import QTextBrowser, QTextEdit
 
@@ -253,6 +254,7 @@ class RichTextView(QTextBrowser):
         document.setDocumentMargin(self.MARGIN)
         document.setIndentWidth(2 * self.fontInfo().pixelSize())
         _apply_style_sheet(document)
+        self.setWordWrapMode(_wrap_mode(self._content))
         cursor = QTextCursor(document)
         cursor.beginEditBlock()
         for number, part in enumerate(self._content.parts):
@@ -340,6 +342,13 @@ class RichTextView(QTextBrowser):
         for highlights in code.highlights:
             apply_highlights(block, highlights)
             block = block.next()
+
+
+def _wrap_mode(content: RichText) -> QTextOption.WrapMode:
+    """If words may break, Qt narrows a wide table's columns to a few letters instead of scrolling."""
+    if any(isinstance(part, Markup) and "<table" in part.html for part in content.parts):
+        return QTextOption.WrapMode.WordWrap
+    return QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere
 
 
 def _apply_style_sheet(document: QTextDocument) -> None:

@@ -198,6 +198,7 @@ def test_a_lesson_keeps_its_notation_through_an_edit_and_the_clipboard(editor: C
         '[a](https://example.org "Title")',
         "::: notes\nsecret\n:::",
         "- item\n\n  | a | b |\n  |---|---|",
+        "```python title=sum.py\nx\n```\n\nText",
         "Text\n\n[unused]: https://example.org",
     ],
 )
@@ -235,6 +236,12 @@ def test_what_cannot_be_represented_opens_as_source(editor: ContentEditor, sourc
 def test_typing(editor: ContentEditor, steps: list[str], markdown: str) -> None:
     perform(editor, *steps)
     assert editor.value() == markdown
+
+
+def test_an_edit_keeps_a_table_row_with_bars_in_a_formula(editor: ContentEditor) -> None:
+    editor.set_value("| a | b |\n|---|---|\n| $|x|$ | 2*3*4 |\n\nEnd")
+    perform(editor, "<Ctrl+End", "s")
+    assert "$|x|$</span></td>\n<td>2*3*4</td>" in content_to_html(editor.value())
 
 
 def test_typing_after_a_link_does_not_extend_it(editor: ContentEditor) -> None:

@@ -43,6 +43,15 @@ def show(view: GeneratedText, run: Runner, text: str, *spans: tuple[int, int]) -
     run.until(lambda: not view.findChild(LatestTask).is_running)
 
 
+def test_wide_table_scrolls_instead_of_breaking_its_words(view: GeneratedText) -> None:
+    cell = "<td><ul><li>Photosynthesis<ul><li>Chlorophyll</ul></ul></td>"
+    view.update_content(RichText((Markup(f"<table><tr>{cell * 6}</table><p>{'word ' * 200}</p>", ()),)))
+    document = view.document()
+    assert document.size().width() > view.width()
+    assert document.find("Chlorophyll").block().layout().lineCount() == 1
+    assert document.lastBlock().layout().lineAt(0).naturalTextWidth() <= view.width()
+
+
 def colours(view: GeneratedText) -> set[str]:
     image = view.grab().toImage()
     return {image.pixelColor(x, y).name() for x in range(60) for y in range(40)}
