@@ -4,12 +4,14 @@ An assignment or quiz starts as a draft, gets its rubric, tests, questions and c
 last. Anything else takes one write. A post that failed or was cancelled can be repeated (see `copier`).
 """
 
+import asyncio
 import dataclasses
 from collections.abc import Collection
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
+import msgspec
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizPlan, plan_slots
@@ -26,7 +28,7 @@ from lms_desktop.client.courses.terms import load_terms, shift_term
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.coursework.coursework import Coursework, find_coursework
 from lms_desktop.client.coursework.links import describe_broken_links, link_copies
-from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions
+from lms_desktop.client.coursework.questions import copy_questions, duplicate_questions, load_questions
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, as_input_error
 from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.gradebook.loading import GradebookLoader
@@ -122,8 +124,17 @@ async def post_to_course(
     note = await _post(session, course, source, target)
     if source.place is not None:
         await link_copies(session, source.place.plan_id, course, target.course)
-    broken = await describe_broken_links(session, source.content.text, course, target.course, together_with)
+    text = await _all_text(session, source)
+    broken = await describe_broken_links(session, text, course, target.course, together_with)
     return f"{note} {broken}".strip()
+
+
+async def _all_text(session: Session, source: _Stored) -> str:
+    """Return the text in which to look for links. A quiz has them in any field of its questions too."""
+    if source.work is None or not source.work.is_quiz:
+        return source.content.text
+    questions = (await load_questions(session, source.work)).items
+    return source.content.text + (await asyncio.to_thread(msgspec.json.encode, questions)).decode()
 
 
 async def _post(session: Session, course: int, source: _Stored, target: PostTarget) -> str:

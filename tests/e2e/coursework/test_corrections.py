@@ -397,6 +397,23 @@ def test_a_quiz_gets_new_questions_only_where_it_is_unpublished(omar: Teacher) -
     asyncio.run(scenario())
 
 
+def test_links_in_the_questions_of_a_posted_quiz_are_reported(omar: Teacher) -> None:
+    async def scenario() -> None:
+        await omar.publish(Material("Sheet", text="Questions"), 8)
+        bank = ItemBank(omar.session, omar.home)
+        await bank.load()
+        (number,), _sent = await bank.add([replace(ITEMS["short_answer"], text="See [this](item:8).")])
+        plan = QuizPlan((FixedQuestion(number),), QuizSettings())
+        await publish_quiz_draft(
+            bank, ITEM, QuizDraft("Quiz", "", await omar.session.now_ms() + DAY_MS, plan)
+        )
+        target = PostTarget(await omar.add_course("8B"))
+        note = await post_to_course(omar.session, course=omar.home, item=ITEM, target=target)
+        assert "links to “Sheet”" in note
+
+    asyncio.run(scenario())
+
+
 def test_links_to_items_that_the_other_course_lacks_are_reported(omar: Teacher) -> None:
     async def scenario() -> None:
         staff = omar.session
