@@ -12,6 +12,9 @@ from lxml import etree
 from lms_desktop.i18n import _
 from lms_desktop.text.html_styles import Css, StyleSheet, TextStyle, is_coloured, is_shaded, pixels
 from lms_desktop.text.markdown import TEX
+from lms_desktop.text.mathjax_output import read_mathjax
+from lms_desktop.text.mathml_markup import UnsupportedFormulaError
+from lms_desktop.text.symbol_fonts import decode_symbols
 
 UrlHook = Callable[[str], str | None]
 """Returns the URL to write instead of one in the source, or None if its target is not available."""
@@ -23,17 +26,16 @@ _BLOCK: Final = re.compile(
 )
 _NOT_DISPLAYED: Final = frozenset({"title", "style", "template", "noscript", "xml", "rp"})
 _REDUNDANT_CLASS: Final = re.compile(
-    r"(?<!\S)(screenreader-only|hidden-readable|sr-only|accesshide|katex-html|MathJax(_Preview|_SVG)?)(?!\S)"
+    r"(?<!\S)(screenreader-only|hidden-readable|sr-only|accesshide|MathJax_Preview)(?!\S)"
 )
-_SYMBOL_FONT: Final = {
-    ord(latin) + offset: symbol
-    for latin, symbol in zip(
-        "abcdefghijklmnopqrstuvwxyzDFGLPQSWXY£³¹´¸»®¬«¥Ö×Þ°±·",
-        "αβχδεφγηιϕκλμνοπθρστυϖωξψζΔΦΓΛΠΘΣΩΞΨ≤≥≠×÷≈→←↔∞√⋅⇒°±•",
-        strict=True,
-    )
-    for offset in (0, 0xF000)
-}
+_FORMULA_CLASSES: Final = frozenset(
+    {"katex-html", "mwe-math-element", "MathJax", "MathJax_SVG", "MathJax_CHTML"}
+)
+_SOURCE_BESIDE: Final = (  # KaTeX's MathML, or the TeX of MathJax 2 in a saved page
+    "preceding-sibling::*[1][@class='katex-mathml']/math | "
+    "(. | parent::*[count(*) = 1])/following-sibling::*[1][starts-with(@type, 'math/tex')]"
+)
+_TEX_IMAGE_CLASS: Final = re.compile(r"(?<!\S)(equation_image|texrender|mwe-math-fallback-image-\w+)(?!\S)")
 _ROMAN: Final = ("i", "ii", "iii", "iv", "v", "vi", "vii", "viii", "ix", "x")
 
 
@@ -79,8 +81,7 @@ class HtmlReader:
         html = re.sub(
             r"(?i)</?(html|head|body)\b[^<>]*>|[\0-\x08\x0b\x0c\x0e-\x1f\ufeff\ufffe\uffff]", "", html
         )
-        parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True, huge_tree=True)
-        root = lxml.html.document_fromstring(f"<body>{html}".encode(errors="replace"), parser)
+        root = _parse(html)
         self._styles = StyleSheet("".join(root.xpath("//style/text()")))
         if "mso-list" in html:
             _rebuild_word_lists(root)
@@ -106,8 +107,12 @@ class HtmlReader:
         if href and not href.startswith("#"):
             style = style._replace(href=self._link(href))
         style = style.inside(tag, css)
-        if formula := _formula(element):
-            return [formula._replace(href=style.href)] if formula.text else []
+        try:
+            if formula := _formula(element):
+                return [formula._replace(href=style.href)] if formula.text else []
+        except UnsupportedFormulaError:
+            self.notes.append(_("Formulas that could not be read are marked [Formula]. Type them again."))
+            return [Span("text", f"[{_('Formula')}]")]
         replacement = self._embedded(element, css, style)
         return self._container(element, css, style) if replacement is None else replacement
 
@@ -175,7 +180,7 @@ class HtmlReader:
         match tag := element.tag:
             case "br":
                 return [Span("break")]
-            case "img":
+            case "img" | "v:imagedata":  # Word writes the latter outside a comment only if there is no <img>
                 return [self._image(element.get("src", ""), element.get("alt", ""), css, style)]
             case "object" if element.get("type", "").startswith("image/"):
                 return [self._image(element.get("data", ""), element.text_content(), css, style)]
@@ -224,6 +229,11 @@ class HtmlReader:
         return _encode_url(target or "")
 
 
+def _parse(html: str) -> Any:
+    parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True, huge_tree=True)
+    return lxml.html.document_fromstring(f"<body>{html}".encode(errors="replace"), parser)
+
+
 def _describe_url(url: str) -> str:
     """Shorten a URL for a note. A file of a Moodle or Canvas course is named by its path."""
     if file := re.match(r"(?:@@PLUGINFILE@@|\$IMS.CC.FILEBASE\$)/(.+)", unquote(url.partition("?")[0])):
@@ -239,26 +249,48 @@ def delimit_tex(tex: str, is_display: bool) -> str:
 
 
 def _formula(element: Any) -> Span | None:
-    """Recognise MathML, and the formulas of MathJax, Canvas, MediaWiki, Moodle's TeX filter and this app."""
+    """Recognise MathML, and the formulas of MathJax, KaTeX, Canvas, MediaWiki, Moodle and this app."""
     classes = element.get("class", "").split()
     is_display = element.get("display") == "block"
     match element.tag:
         case "span" if "math" in classes and re.fullmatch(r"(?s)\$.+\$", element.text or ""):
             return Span("tex", element.text, spoken=element.get("data-spoken", ""))
-        case "span" | "div" if "mwe-math-element" in classes and element.find(".//math") is not None:
-            return _formula(element.find(".//math"))
+        case "span" | "div" if not _FORMULA_CLASSES.isdisjoint(classes):
+            return _typeset_formula(element)
+        case "mjx-container" | "m:omath":
+            return _typeset_formula(element)
         case "math":
             tex = element.xpath("string(.//annotation[contains(translate(@encoding, 'TX', 'tx'), 'tex')])")
             if not tex:
-                return Span("mathml", " ".join(_xml(element).split()))
+                return Span("mathml", " ".join(_xml(element).replace("\xa0", "&#160;").split()))
         case "script" if element.get("type", "").startswith("math/tex"):
             tex = element.text or ""
             is_display = "display" in element.get("type")
-        case "img" if {"equation_image", "texrender"} & {*classes} or element.get("data-equation-content"):
+        case "img" if _TEX_IMAGE_CLASS.search(" ".join(classes)) or element.get("data-equation-content"):
+            is_display = "mwe-math-fallback-image-display" in classes
             tex = element.get("data-equation-content") or element.get("title") or element.get("alt", "")
         case _:
             return None
     return Span("tex", delimit_tex(tex.removeprefix("LaTeX:"), is_display))
+
+
+def _typeset_formula(element: Any) -> Span | None:
+    """Find the source of a formula that a web page has laid out. Browsers copy none of its hidden elements.
+
+    Raises:
+        UnsupportedFormulaError: Only the layout is there, whose text is not in reading order.
+    """
+    if element.xpath(_SOURCE_BESIDE):
+        return Span("tex")
+    if tex := element.xpath("string((.//mjx-math | .//g[@data-mml-node='math'])/@data-latex)"):
+        return Span("tex", delimit_tex(tex, element.get("display") == "true"))
+    for source in element.xpath(".//math | .//img | span[@class='math']"):
+        if formula := _formula(source):
+            return formula
+    mathml = element.get("data-mathml") or read_mathjax(element)
+    if (source := _parse(mathml).find(".//math")) is None:
+        raise UnsupportedFormulaError
+    return _formula(source)
 
 
 def _overline(spans: Iterable[Span]) -> Span:
@@ -273,7 +305,7 @@ def _overline(spans: Iterable[Span]) -> Span:
 def _text(text: str | None, style: TextStyle) -> Iterator[Span]:
     if not text:
         return
-    text = text.translate(_SYMBOL_FONT) if style.is_symbol else text
+    text = decode_symbols(text, style.font)
     marks = style.marks - {"u"} if style.href else style.marks
     lines = [re.sub(r"[ \t\r\n]+", " ", text)]
     if style.keeps_spaces:

@@ -43,13 +43,13 @@ class TextStyle(NamedTuple):
     Attributes:
         marks: Any of "b", "i", "u", "s", "sup", "sub" and "code".
         keeps_spaces: Line breaks and indentation in the source are displayed.
-        is_symbol: The font is Symbol, which draws Latin letters as Greek ones.
+        font: The CSS list of font families.
     """
 
     marks: frozenset[str] = frozenset()
     href: str = ""
     keeps_spaces: bool = False
-    is_symbol: bool = False
+    font: str = ""
 
     def inside(self, tag: str, css: Css) -> "TextStyle":
         """Return the style of a child element's text."""
@@ -60,12 +60,11 @@ class TextStyle(NamedTuple):
             elif css.get(name) in ("normal", "400"):  # Google Docs wraps everything in such a <b>
                 marks.discard(mark)
         spacing = css.get("white-space", "pre" * (tag == "pre"))
-        font = css.get("font-family")
         return TextStyle(
             frozenset(marks),
             self.href,
             spacing.startswith(("pre", "break")) if spacing else self.keeps_spaces,
-            font.split(",")[0].strip("\"' ") == "symbol" if font else self.is_symbol,
+            css.get("font-family") or self.font,
         )
 
 

@@ -23,10 +23,13 @@ from lms_desktop.text.markdown import (
     image_markdown,
     list_marker,
 )
+from lms_desktop.text.symbol_fonts import PRIVATE_USE
+from lms_desktop.text.word_equations import replace_word_equations
 
 _IN_TEX: Final = r"(?:(?!</?(?:t[dhr]|li|h\d|img|code|pre)[ >]|(?<!\\)\\[(\[]).){1,4000}?"
 _TEX_OR_MARKUP: Final = re.compile(
-    r'<(pre|code|math|style|script)\b.*?(?:</\1>|\Z)|<span class="math"[^<>]*>\$[^<]*|<[a-zA-Z][^<>]*>'
+    r'<(pre|code|math|style|script)\b.*?(?:</\1>|\Z)|<span class="math"[^<>]*>\$[^<]*'
+    r'|<[a-zA-Z](?:="[^"]*+"|=|[^<>=]++){0,100}+>'  # an attribute may hold unescaped TeX or MathML
     r"|<!--.*?(?:-->|\Z)"
     rf"|\\\((?P<inline>{_IN_TEX})\\\)|\\\[(?P<brackets>{_IN_TEX})\\\]|\$\$(?!\$)(?P<dollars>{_IN_TEX})\$\$"
     rf"|\[(?:la)?tex\](?P<inline_tag>{_IN_TEX})\[/(?:la)?tex\]"
@@ -49,6 +52,7 @@ _IMAGE_SIGNATURES: Final = {
     ".webp": rb"RIFF....WEBP",
     ".svg": rb".{0,1000}<svg",
 }
+_MAX_LISTED_CHARACTERS: Final = 10
 _MARKS: Final = ("b", "i", "s", "u", "sup", "sub", "code")
 _DELIMITERS: Final = {"b": "**", "i": "*", "s": "~~"}
 
@@ -78,8 +82,15 @@ def html_to_markdown(
     """
     reader = HtmlReader(image, link)
     html = _keep_one_language(html, language or current_language(), reader.notes)
-    blocks = reader.read(_mark_formulas(html))
-    return Conversion(write_blocks(blocks), tuple(dict.fromkeys(reader.notes)))
+    markdown = write_blocks(reader.read(_mark_formulas(replace_word_equations(html))))
+    return Conversion(markdown, (*_note_private_characters(markdown), *dict.fromkeys(reader.notes)))
+
+
+def _note_private_characters(text: str) -> list[str]:
+    codes = [f"U+{ord(character):X}" for character in dict.fromkeys(PRIVATE_USE.findall(text))]
+    listed = ", ".join(codes[:_MAX_LISTED_CHARACTERS]) + "…" * (len(codes) > _MAX_LISTED_CHARACTERS)
+    note = _("Some symbols need their original font and will look wrong ({codes}). Type them again.")
+    return [note.format(codes=listed)] if codes else []
 
 
 def data_url_bytes(url: str) -> bytes | None:

@@ -2,6 +2,7 @@
 
 import io
 import zipfile
+from collections.abc import Mapping
 
 import openpyxl
 
@@ -11,6 +12,12 @@ TABLE = (("Unit", "Bits"), ("nibble", "4"))
 STACK = "A stack returns the newest value first, and pop takes the top value off."
 ENCRYPTED = (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1" + "EncryptedPackage".encode("utf-16-le")).ljust(512, b"\0")
 """Has the signature and stream name of a password-protected Office Open XML file."""
+LEGACY = b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1".ljust(512, b"\0")
+"""Has the signature of a .doc or .ppt file."""
+FORMULA = (
+    '<math xmlns="http://www.w3.org/1998/Math/MathML" display="block"><semantics><mi>x</mi>'
+    '<annotation encoding="StarMath 5.0">x</annotation></semantics></math>'
+)
 
 _OOXML = "http://schemas.openxmlformats.org"
 _RELATIONSHIPS = f"{_OOXML}/officeDocument/2006/relationships"
@@ -22,7 +29,7 @@ _NAMESPACES = (
 _ODF = "urn:oasis:names:tc:opendocument:xmlns"
 
 
-def zipped(parts: dict[str, str]) -> bytes:
+def zipped(parts: Mapping[str, str | bytes]) -> bytes:
     output = io.BytesIO()
     with zipfile.ZipFile(output, "w") as archive:
         for name, content in parts.items():
@@ -77,8 +84,10 @@ def docx() -> bytes:
         + _wrap("w:p", '<w:r><w:br w:type="page"/></w:r>', run(STACK, '<w:vanish w:val="0"/>'))
     )
     styles = (
-        '<w:style w:type="character" w:styleId="Key"><w:rPr><w:vanish/></w:rPr></w:style>'
-        '<w:style w:type="character" w:styleId="Answer"><w:basedOn w:val="Key"/></w:style>'
+        '<w:style w:type="character" w:styleId="Key"><w:name w:val="Key"/>'
+        "<w:rPr><w:vanish/></w:rPr></w:style>"
+        '<w:style w:type="character" w:styleId="Answer"><w:name w:val="Answer"/>'
+        '<w:basedOn w:val="Key"/></w:style>'
     )
     parts = {
         "word/document.xml": _wrap(f"w:document {_NAMESPACES}", _wrap("w:body", body)),
@@ -140,7 +149,7 @@ def xlsx() -> bytes:
     return output.getvalue()
 
 
-def odf(kind: str, body: str) -> bytes:
+def odf(kind: str, body: str, parts: Mapping[str, str | bytes] = {}, more_styles: str = "") -> bytes:
     """An OpenDocument text, presentation or spreadsheet."""
     names = {name: name for name in ("office", "text", "style", "table", "presentation")}
     names |= {"draw": "drawing", "fo": "xsl-fo-compatible", "svg": "svg-compatible"}
@@ -152,6 +161,7 @@ def odf(kind: str, body: str) -> bytes:
         )
         for name, family, value in (
             ("Raised", "text", 'style:text-position="super 58%"'),
+            ("Dingbat", "text", 'fo:font-family="Wingdings"'),
             ("Hidden", "text", 'text:display="none"'),
             ("Skipped", "drawing-page", 'presentation:visibility="hidden"'),
             ("Answers", "table", 'table:display="false"'),
@@ -162,11 +172,18 @@ def odf(kind: str, body: str) -> bytes:
         f'<manifest:file-entry manifest:full-path="{path}" manifest:media-type="{value}"/>'
         for path, value in (("/", media_type), ("content.xml", "text/xml"))
     )
-    content = _wrap("office:automatic-styles", styles) + _wrap("office:body", _wrap(f"office:{kind}", body))
+    content = _wrap("office:automatic-styles", styles + more_styles) + _wrap(
+        "office:body", _wrap(f"office:{kind}", body)
+    )
     root = f'office:document-content {namespaces} xmlns:xlink="http://www.w3.org/1999/xlink"'
     manifest = _wrap(f'manifest:manifest xmlns:manifest="{_ODF}:manifest:1.0"', entries)
     return zipped(
-        {"mimetype": media_type, "content.xml": _wrap(root, content), "META-INF/manifest.xml": manifest}
+        {
+            "mimetype": media_type,
+            "content.xml": _wrap(root, content),
+            "META-INF/manifest.xml": manifest,
+            **parts,
+        }
     )
 
 
@@ -183,6 +200,10 @@ def _odf_table(*rows: tuple[str, ...], style: str = "Plain") -> str:
     cells = (_wrap("table:table-cell", *(_wrap("text:p", cell) for cell in row)) for row in rows)
     columns = '<table:table-column table:number-columns-repeated="2"/>'
     return _wrap(f'table:table table:style-name="{style}"', columns + _wrap("table:table-row", *cells))
+
+
+def odf_frame(content: str, anchor: str = "as-char") -> str:
+    return _wrap(f'draw:frame text:anchor-type="{anchor}"', content)
 
 
 def odt() -> bytes:

@@ -77,6 +77,9 @@ class OfficePackage:
             for style in self._parts[name].iter("{*}style")
         }
         self._styles.pop("", None)
+        self._fonts = {
+            attribute(font, "name"): attribute(font, "font-family") for font in self.find_all("font-face")
+        }
         cleaners = {"docx": self._clean_docx, "pptx": self._clean_pptx, "xlsx": self._clean_xlsx}
         cleaners.get(self.format, self._clean_odf)()
         self._clean_drawings_and_links()
@@ -127,6 +130,11 @@ class OfficePackage:
         """Return a formatting property from an OpenDocument element's style, or ""."""
         groups = (group for style in self.styles(attribute(element, "style-name")) for group in style)
         return next(filter(None, (attribute(group, name) for group in groups)), "")
+
+    def odf_font(self, element: Element) -> str:
+        """Return the font families in an OpenDocument element's style, as in CSS, or ""."""
+        name = self.odf_property(element, "font-name")
+        return self._fonts.get(name) or name or self.odf_property(element, "font-family")
 
     def _related(self, part: str) -> dict[str, Element]:
         folder, name = posixpath.split(part)
@@ -200,7 +208,8 @@ class OfficePackage:
 
     def _clean_odf(self) -> None:
         self._remove(self.main.iter("{*}notes"), "notes")
-        self._remove(self.find_all("annotation", "annotation-end"), "comments")
+        annotations = self.find_all("annotation", "annotation-end")  # MathML's are the sources of formulas
+        self._remove((element for element in annotations if "/MathML}" not in element.tag), "comments")
         self._remove(self.find_all("deletion", "hidden-text"), "text")
         self._remove(self.find_all("scripts", "event-listeners", "dde-source", "dde-connection-decls"))
         for field in self.find_all("hidden-paragraph"):

@@ -20,6 +20,7 @@ from lms_desktop.documents.text.layout import (
     script,
     table_row,
 )
+from lms_desktop.text.symbol_fonts import decode_symbols
 
 MAX_ROWS: Final = 20_000  # per sheet
 MAX_COLUMNS: Final = 100
@@ -192,10 +193,8 @@ class _Reader:
             nested += (note for note in notes if attribute(note, "id") == attribute(element, "id"))
         elif name == "oMath":
             yield _Run(_linear_math(element))
-        elif name in _CHARACTERS:
-            yield _Run(_CHARACTERS[name])
-        elif name == "s":
-            yield _Run(" " * min(int(attribute(element, "c", "1")), 200))
+        elif name in _CHARACTERS or name in ("s", "sym"):
+            yield _character_run(element)
         elif name not in _SKIPPED:
             style = self._style(element, style)
             if element.text and (self._is_odf or name == "t"):
@@ -208,7 +207,7 @@ class _Reader:
     def _style(self, element: Element, inherited: _Run) -> _Run:
         package = self._package
         if self._is_odf:
-            font = package.odf_property(element, "font-name") or package.odf_property(element, "font-family")
+            font = package.odf_font(element)
             position = package.odf_property(element, "text-position")
         elif local_name(element) != "r":
             return inherited
@@ -274,9 +273,19 @@ class _Reader:
         return f"{chr(ord('a') + (number - 1) % 26)})" if is_lettered else f"{number}."
 
 
+def _character_run(element: Element) -> _Run:
+    match name := local_name(element):
+        case "s":
+            return _Run(" " * min(int(attribute(element, "c", "1")), 200))
+        case "sym":
+            return _Run(chr(int(attribute(element, "char", "20"), 16)), attribute(element, "font"))
+    return _Run(_CHARACTERS[name])
+
+
 def _join_runs(runs: Sequence[_Run]) -> str:
     groups = (
-        (level, "".join(run.text for run in group)) for level, group in groupby(runs, lambda run: run.level)
+        (level, "".join(decode_symbols(run.text, run.font) for run in group))
+        for level, group in groupby(runs, lambda run: run.level)
     )
     return "".join(script(text, raised=level > 0) if level else text for level, text in groups)
 

@@ -12,6 +12,7 @@ from PySide6.QtGui import QImage, QImageWriter, QPixmap
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.documents.office.odf_html import odf_to_html
 from lms_desktop.i18n import _
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 from lms_desktop.text.html_to_markdown import Conversion, data_url_bytes, html_to_markdown, web_link
@@ -26,22 +27,29 @@ _QUICK_HTML_TAGS: Final = 1_500
 _MAX_BITMAP_SIDE: Final = 4_000
 _IMAGE_TYPES: Final = ("image/png", "image/jpeg", "image/webp", "image/gif", "image/bmp", "image/tiff")
 _OFFICE_FOLDER: Final = re.compile(r"msohtmlclip\d*|ksohtml\d*|lu\w+\.tmp")  # Word, WPS and LibreOffice
+# On Windows, Qt calls it application/x-qt-windows-mime;value="Star Embed Source (XML)".
+_ODF_TYPE: Final = re.compile(r"x-openoffice-embed-source-xml|Star\sEmbed\sSource")
 
 ImageSource = bytes | Path | QImage
 ImageSaver = Callable[[bytes], Awaitable[str]]
 
 
 class Pasted(NamedTuple):
-    """A copy of the clipboard's content. Of `images`, `html` and `text`, the first that is set counts."""
+    """A copy of the clipboard's content. Of `images`, `html` and `text`, the first that is set counts.
+
+    Attributes:
+        package: LibreOffice's OpenDocument copy, which counts instead if it holds more.
+    """
 
     text: str = ""
     html: str = ""
     images: tuple[ImageSource, ...] = ()
+    package: bytes = b""
 
     @property
     def is_slow(self) -> bool:
         """Whether it needs `convert_with_images`."""
-        has_images = self.images or re.search(r"(?i)data:|file:|<svg", self.html)
+        has_images = self.images or self.package or re.search(r"(?i)data:|file:|<svg", self.html)
         return bool(has_images) or self.html.count("<") > _QUICK_HTML_TAGS
 
 
@@ -53,13 +61,16 @@ def read_clipboard(data: QMimeData) -> Pasted:
     if paths := tuple(Path(url.toLocalFile()) for url in data.urls() if url.isLocalFile()):
         return Pasted(images=paths)
     text = data.text()
+    odf_type = next(filter(_ODF_TYPE.search, data.formats()), None)
+    package = bytes(data.data(odf_type).data()) if odf_type else b""
     if not text.strip() or re.fullmatch(r"(https?|data|blob|file):\S+\s*", text):
         for kind in filter(data.formats().__contains__, _IMAGE_TYPES):
             if encoded := bytes(data.data(kind).data()):  # so that a subprocess decodes it
-                return Pasted(images=(encoded,))
+                return Pasted(images=(encoded,), package=package)
         if isinstance(bitmap := data.imageData(), QImage | QPixmap):
-            return Pasted(images=(bitmap.toImage() if isinstance(bitmap, QPixmap) else bitmap,))
-    return Pasted(text, data.html())
+            image = bitmap.toImage() if isinstance(bitmap, QPixmap) else bitmap
+            return Pasted(images=(image,), package=package)
+    return Pasted(text, data.html(), package=package)
 
 
 def check_size(pasted: Pasted) -> None:
@@ -91,6 +102,13 @@ async def convert_with_images(
     pasted: Pasted, save: ImageSaver, on_progress: Callable[[int, int], None]
 ) -> Conversion:
     """Store the pasted images and convert the rest. An image that fails is reported in the notes."""
+    notes: list[str] = []
+    if pasted.package:
+        document = await asyncio.to_thread(odf_to_html, pasted.package, has_picture=bool(pasted.images))
+        notes += document.notes
+        if document.html:
+            pasted = Pasted(html=document.html)
+            check_size(pasted)
     sources = {str(number): image for number, image in enumerate(pasted.images)}
 
     def collect(url: str) -> None:
@@ -99,7 +117,6 @@ async def convert_with_images(
 
     await asyncio.to_thread(convert_html, pasted.html, collect)
     urls = {}
-    notes = []
     for done, (name, source) in enumerate(sources.items()):
         on_progress(done, len(sources))
         try:

@@ -24,6 +24,7 @@ from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.editor.text_edit import RichTextEdit
 from lms_desktop.views.screen.item_routes import item_route
 from lms_desktop.views.viewer.rich_text_view import RichTextView
+from tests.documents.office_files import FORMULA, odf, odf_frame
 from tests.support.disk_scan import find_secrets, samples
 from tests.support.images import png
 from tests.views.accessibility import find_accessibility_problems
@@ -167,6 +168,26 @@ def test_pasted_html_reaches_no_server_and_no_file_but_words_own(
     assert editor.value().startswith(f"[Map]({remote})Kept")
     assert "is on the web" in editor.banner.text()
     assert "(script) was left out" in editor.banner.text()
+
+
+def test_libreoffices_formulas_and_floating_pictures_are_pasted(omar: Actor) -> None:
+    picture = odf_frame('<draw:image xlink:href="Pictures/1.png"/>', "char")
+    formula = odf_frame('<draw:object xlink:href="./Object 1"/>')
+    parts = {"Pictures/1.png": png(), "Object 1/content.xml": FORMULA}
+    editor = open_new_page(omar).text
+    for name in (
+        'application/x-openoffice-embed-source-xml;windows_formatname="Star Embed Source (XML)"',
+        'application/x-qt-windows-mime;value="Star Embed Source (XML)"',
+    ):
+        editor.set_value("")
+        data = QMimeData()
+        data.setText("Find .")
+        data.setHtml("<p>Find .</p>")
+        data.setData(name, odf("text", f"<text:p>{picture}Find {formula}.</text:p>", parts))
+        editor.field.insertFromMimeData(data)
+        omar.wait_until(editor.value)
+        assert IMAGE_URL.sub("", editor.value()) == "Find <math><mi>x</mi></math>.\n\n![]()"
+        assert "Check their order" in editor.banner.text()
 
 
 def test_a_50_megapixel_paste_and_a_dropped_document_lose_no_input(omar: Actor, tmp_path: Path) -> None:
