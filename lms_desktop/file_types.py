@@ -13,7 +13,7 @@ class FileType(Enum):
     """How a file is read. The value lists its extensions; those of source code are in `LEXERS`."""
 
     PDF = "pdf"
-    OFFICE = "docx pptx xlsx odt odp ods"
+    OFFICE = "docx pptx xlsx odt odp ods doc ppt"
     IMAGE = "png jpg jpeg jpe gif bmp tif tiff webp avif heic heif ico pnm pbm pgm ppm"
     MEDIA = "mp4 m4v mov webm mkv avi wmv mpg mpeg ogv flv 3gp mp3 m4a aac ogg oga opus wav flac wma"
     MARKDOWN = "md markdown rmd qmd"

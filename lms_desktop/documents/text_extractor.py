@@ -124,12 +124,15 @@ def _open_other(path: Path) -> tuple[int, PageReader]:
 
 def _read_office_file(path: Path) -> list[str]:
     """Read a document that has no stored preview. Only slides get their true page numbers."""
-    from lms_desktop.documents.office.conversion import OfficeError
+    from lms_desktop.documents.office.conversion import OfficeError, is_legacy
     from lms_desktop.documents.office.package import OfficePackage
     from lms_desktop.documents.office.reader import read_sections
 
+    data = path.read_bytes()
+    if is_legacy(path.name, data):
+        raise _UnreadableFileError("legacy")
     try:
-        return read_sections(OfficePackage(path.read_bytes()))
+        return read_sections(OfficePackage(data))
     except OfficeError as error:
         raise _UnreadableFileError("encrypted" if str(error) == "password" else "memory") from error
 

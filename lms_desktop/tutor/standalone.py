@@ -11,7 +11,10 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.file_types import is_indexable
+from msgspec.structs import replace
+
+from lms_desktop.documents.office.conversion import LEGACY_FORMATS, convert_document
+from lms_desktop.file_types import file_extension, is_indexable
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, TrialQuestion
 from lms_desktop.protocol.tutor import (
@@ -168,6 +171,18 @@ def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]
     return tuple(materials)
 
 
+def _convert_legacy(file: DocumentFile, scratch: Path) -> DocumentFile:
+    """Replace a file that only LibreOffice reads by its preview, as an upload does."""
+    if file_extension(file.name) not in LEGACY_FORMATS:
+        return file
+    pdf = convert_document(file.name, Path(file.path).read_bytes(), use_libreoffice=True).pdf
+    if not pdf:
+        return file
+    preview = scratch / f"{file.sha256.hex()}.pdf"
+    preview.write_bytes(pdf)
+    return replace(file, path=str(preview))
+
+
 def _answer_text(end: AnswerFinished) -> str:
     return end.text if end.engine == "generative" else str(end.work_check)
 
@@ -187,6 +202,7 @@ class Trial:
             EncoderError: The encoder is missing or corrupt.
         """
         self._course = course
+        self._scratch = scratch
         self._reports: queue.SimpleQueue[WorkerReport] = queue.SimpleQueue()
         encoder = load_encoder(prefer_addon=True)
         reranker, warning = load_optional_reranker(prefer_addon=True)
@@ -216,7 +232,11 @@ class Trial:
         """
         for thread in self._threads:
             thread.start()
-        self._indexer.submit(IndexCourse(_COURSE_ID, 1, self._course.documents, more=False))
+        documents = tuple(
+            replace(document, files=tuple(_convert_legacy(file, self._scratch) for file in document.files))
+            for document in self._course.documents
+        )
+        self._indexer.submit(IndexCourse(_COURSE_ID, 1, documents, more=False))
         is_indexing = True
         while is_indexing or self._is_model_loading:
             report = self._next_report()

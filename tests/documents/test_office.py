@@ -1,8 +1,10 @@
 """Office documents: previews, their text, hidden content and failing converters."""
 
+import asyncio
 import io
 import os
 import shutil
+import subprocess
 import sys
 import threading
 import zipfile
@@ -14,6 +16,8 @@ from pathlib import Path
 import psutil
 import pytest
 
+from lms_desktop.client.courses.previews import make_previews
+from lms_desktop.client.files.preflight import inspect_all, raise_if_invalid
 from lms_desktop.documents.office.conversion import convert_document
 from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import paginate, read_sections
@@ -173,3 +177,58 @@ def test_workbook_with_unnamed_style_is_read() -> None:
     styles = parts["xl/styles.xml"]
     parts["xl/styles.xml"] = styles.replace("</cellStyles>", '<cellStyle xfId="0"/></cellStyles>')
     assert [to_markdown(sheet) for sheet in read_sections(OfficePackage(files.zipped(parts)))] == [TABLE]
+
+
+def upload(path: Path) -> tuple[str, bytes]:
+    """Return the warning that staff see, and the stored preview."""
+    (entry,) = map(raise_if_invalid, asyncio.run(inspect_all([path])))
+    return entry.warning, asyncio.run(make_previews([entry]))[1]
+
+
+def test_symbol_fonts_are_quoted_as_they_look() -> None:
+    body = '<text:p>A <text:span text:style-name="Dingbat">\uf0e0</text:span> B</text:p>'
+    assert read_sections(OfficePackage(files.odf("text", body))) == ["A → B"]
+
+
+def test_legacy_document_without_libreoffice_is_explained(tmp_path: Path) -> None:
+    path = tmp_path / "a.doc"
+    path.write_bytes(files.LEGACY)
+    assert "Install LibreOffice" in upload(path)[0]
+    assert "LibreOffice" in str(extract_text(path, bytes(32), TextCache(tmp_path / "text")).problem_message)
+    assert "nibble" in displayed_pages("renamed.doc", files.docx())[0]
+
+
+@needs_shell
+def test_legacy_document_goes_through_libreoffice_only_when_staff_upload_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "a.ppt"
+    path.write_bytes(files.LEGACY)
+    install_libreoffice(tmp_path, monkeypatch, f'cp "{tmp_path}/document.$5" "$7"')
+    assert "could not open" in upload(path)[0]
+
+    (tmp_path / "document.odp").write_bytes(files.odp())
+    assert PreviewDocument(files.LEGACY, path.name).open().problem == "legacy"
+    assert "speaker notes" in upload(path)[0]
+
+
+@pytest.mark.slow
+@NEEDS_LIBREOFFICE
+@pytest.mark.parametrize(("build", "extension"), [(files.docx, "doc"), (files.pptx, "ppt")])
+def test_legacy_document_is_shown_and_read_on_computers_without_libreoffice(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, build: Callable[[], bytes], extension: str
+) -> None:
+    source = tmp_path / f"a.{build.__name__}"
+    source.write_bytes(build())
+    profile = f"-env:UserInstallation={tmp_path.as_uri()}/profile"
+    subprocess.run(["soffice", profile, "--convert-to", extension, source], cwd=tmp_path, check=True)
+    monkeypatch.setenv("LMS_DESKTOP_LIBREOFFICE", "soffice")
+    warning, pdf = upload(tmp_path / f"a.{extension}")
+    assert "hidden" in warning
+
+    monkeypatch.setenv("LMS_DESKTOP_LIBREOFFICE", "none")
+    (tmp_path / "preview.pdf").write_bytes(pdf)
+    extracted = extract_text(tmp_path / "preview.pdf", bytes(32), TextCache(tmp_path / "text"))
+    for pages in (displayed_pages(f"a.{extension}", pdf), list(extracted.pages.values())):
+        assert "newest" in pages[-1]
+        assert SECRET not in "".join(pages)

@@ -127,7 +127,7 @@ def build_source(
         return Source(document, page, quote, score, file=file, start_ms=start_ms)
     files = row.files.files if page and row.files else ()
     name = files[file].name if file < len(files) else ""
-    is_slide = file_extension(name) in ("pptx", "odp")
+    is_slide = file_extension(name) in ("pptx", "ppt", "odp")
     name = "" if len(files) == 1 and is_paginated(name) else name
     return Source(document, page, quote, score, row.kind, row.title, file, name, is_slide, start_ms)
 

@@ -70,6 +70,14 @@ _HIDDEN_CONTENT = {
 _DOCUMENT_WARNINGS = {
     "password": N_("The file is password-protected, so it has no preview and the tutor cannot read it."),
     "damaged": N_("The file is damaged, so it has no preview and the tutor cannot read it."),
+    "legacy": N_(
+        "Without LibreOffice on this computer, the file has no preview and the tutor cannot read it. "
+        "Install LibreOffice first, or save the file as .docx, .pptx or PDF."
+    ),
+    "unconverted": N_(
+        "LibreOffice could not open the file, so it has no preview and the tutor cannot read it. "
+        "Save it as .docx, .pptx or PDF, without a password."
+    ),
 }
 _MESSAGES = {
     **READ_ERROR_MESSAGES,
@@ -221,7 +229,10 @@ async def recheck(entries: Sequence[CheckedFile]) -> tuple[CheckedFile, ...]:
     """Refresh a result of `inspect_all`. Raises InvalidFileError if a file is no longer usable."""
     files = [entry for entry in entries if not entry.is_folder]
     results = await asyncio.to_thread(inspect_candidates, (), existing=files)
-    current = [await with_document_warning(raise_if_invalid(entry)) for entry in results]
+    current = [
+        replace(new, warning=old.warning) if new.file == old.file else await with_document_warning(new)
+        for old, new in zip(files, map(raise_if_invalid, results), strict=True)
+    ]
     return (
         *(
             replace(new, file=replace(new.file, executable=old.file.executable))

@@ -105,9 +105,10 @@ async def read_course(
         results = iter(
             await asyncio.to_thread(inspect_candidates, candidates, max_buffered=_MAX_BUFFERED_BYTES)
         )
-        for item in step:
+        for done, item in enumerate(step, start):
             checked = [next(results) for _file in item.files]
             if model.is_folder:  # Unlike an export's files, students have never had these.
+                on_progress(done, len(pending))  # a document can take seconds
                 checked = [
                     await with_document_warning(file) if isinstance(file, CheckedFile) else file
                     for file in checked

@@ -14,6 +14,8 @@ from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimits, run_limited
 
 CONVERSION_LIMITS: Final = ResourceLimits(seconds=60.0, memory=1_500_000_000)
+LEGACY_FORMATS: Final = {"doc": "odt", "ppt": "odp"}
+"""The extensions that only LibreOffice reads, and what it converts them to."""
 _RAM_DISK: Final = "/dev/shm"
 
 Engine = Literal["libreoffice", "office2pdf", "text", "inspect"]
@@ -27,7 +29,7 @@ class ConversionRequest(msgspec.Struct):
     """One attempt. The engine "inspect" makes no PDF.
 
     Attributes:
-        folder: LibreOffice's working directory.
+        folder: LibreOffice's working directory, or "" if it must not be used.
         notice: The translated first line of a text-only preview that omits pictures or objects.
     """
 
@@ -43,7 +45,8 @@ class ConversionResult(msgspec.Struct):
 
     Attributes:
         hidden: The kinds of content that were left out: notes, slides, text, cells or comments.
-        problem: "" on success. Otherwise password, damaged, large, or limits if the engine failed.
+        problem: "" on success. Otherwise password, damaged, large, or limits if the engine failed. For
+            `LEGACY_FORMATS`, also legacy if LibreOffice was not used, or unconverted if it failed.
     """
 
     pdf: bytes = b""
@@ -56,6 +59,11 @@ def needs_conversion(name: str, data: bytes) -> bool:
     return file_type(name) is FileType.OFFICE and bool(data) and not data.startswith(b"%PDF-")
 
 
+def is_legacy(name: str, data: bytes) -> bool:
+    """Return whether a document has one of `LEGACY_FORMATS`, and is not a newer file under an old name."""
+    return file_extension(name) in LEGACY_FORMATS and not data.startswith(b"PK")
+
+
 def find_libreoffice() -> str | None:
     """Return LibreOffice's executable. `LMS_DESKTOP_LIBREOFFICE` names another one, or "none"."""
     if (configured := os.environ.get("LMS_DESKTOP_LIBREOFFICE")) is not None:
@@ -65,8 +73,12 @@ def find_libreoffice() -> str | None:
 
 
 def inspect_document(name: str, data: bytes) -> ConversionResult:
-    """Report the hidden content or problem of an office, notebook, Markdown or HTML file. Blocking."""
-    return _run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, None)
+    """Report the hidden content or problem of an office, notebook, Markdown or HTML file. Blocking.
+
+    It may use LibreOffice, so it is only for staff uploads.
+    """
+    run = _run_with_libreoffice if is_legacy(name, data) and find_libreoffice() else _run
+    return run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, None)
 
 
 def convert_document(
@@ -89,17 +101,26 @@ def convert_document(
     is_odf = file_extension(name).startswith("od")
     result = ConversionResult(problem="limits")
     if use_libreoffice and find_libreoffice():
-        parent = _RAM_DISK if os.access(_RAM_DISK, os.W_OK) else None
-        try:
-            with tempfile.TemporaryDirectory(prefix="lms-", dir=parent, ignore_cleanup_errors=True) as folder:
-                result = _run(ConversionRequest(name, data, "libreoffice", folder), limits, stop)
-        except OSError:
-            pass  # the other engines need no disk space
+        result = _run_with_libreoffice(ConversionRequest(name, data, "libreoffice"), limits, stop)
     if result.problem == "limits" and not is_odf:
         result = _run(ConversionRequest(name, data, "office2pdf"), limits, stop)
     if result.problem == "limits":
         notice = _("Text-only preview. Open the file to see its pictures, charts and formulas.")
         result = _run(ConversionRequest(name, data, "text", notice=notice), limits, stop)
+    return result
+
+
+def _run_with_libreoffice(
+    request: ConversionRequest, limits: ResourceLimits, stop: threading.Event | None
+) -> ConversionResult:
+    parent = _RAM_DISK if os.access(_RAM_DISK, os.W_OK) else None
+    try:
+        with tempfile.TemporaryDirectory(prefix="lms-", dir=parent, ignore_cleanup_errors=True) as folder:
+            result = _run(msgspec.structs.replace(request, folder=folder), limits, stop)
+    except OSError:
+        result = ConversionResult(problem="limits")  # the other engines need no disk space
+    if result.problem == "limits" and is_legacy(request.name, request.data):
+        return ConversionResult(problem="unconverted")
     return result
 
 

@@ -17,22 +17,25 @@ import msgspec
 
 from lms_desktop.documents.office.conversion import (
     CONVERSION_LIMITS,
+    LEGACY_FORMATS,
     ConversionRequest,
     ConversionResult,
     OfficeError,
     find_libreoffice,
+    is_legacy,
 )
 from lms_desktop.documents.office.package import OfficePackage
 from lms_desktop.documents.office.reader import paginate, read_sections
 from lms_desktop.documents.text.encoding import decode_text
 from lms_desktop.documents.text.layout import CELL_MARK, TEXT_ATTACHMENT, without_code_marks
-from lms_desktop.file_types import FileType, file_type
+from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.resources import resource
 from lms_desktop.system.limited_process import WALL_CLOCK_FACTOR
 from lms_desktop.system.subprocesses import (
     run_subprocess,
 )
 
+_LEGACY_SIGNATURES: Final = (b"\xd0\xcf\x11\xe0", rb"{\rtf")  # Word also saves RTF as .doc
 # No macros and no linked content. Any remaining request goes to a proxy that does not exist.
 _LIBREOFFICE_SETTINGS: Final = {
     "Office.Common/Security/Scripting": {
@@ -65,7 +68,7 @@ def _convert(request: ConversionRequest) -> ConversionResult:
             from lms_desktop.documents.text.markup import find_hidden_content
 
             return ConversionResult(hidden=find_hidden_content(request.name, decode_text(request.data) or ""))
-        package = OfficePackage(request.data)
+        package = OfficePackage(_upgrade(request) if is_legacy(request.name, request.data) else request.data)
         if request.engine == "inspect":
             return ConversionResult(hidden=sorted(package.hidden))
         sections = read_sections(package)
@@ -74,7 +77,7 @@ def _convert(request: ConversionRequest) -> ConversionResult:
     except Exception:  # a malicious file can make a parser raise anything
         return ConversionResult(problem="damaged")
     if request.engine == "libreoffice":
-        pdf = _run_libreoffice(package, request.folder)
+        pdf = _run_libreoffice(package.to_bytes(), package.format, "pdf", request.folder)
     elif request.engine == "office2pdf":
         pdf = _run_office2pdf(package)
     else:
@@ -85,7 +88,20 @@ def _convert(request: ConversionRequest) -> ConversionResult:
     return ConversionResult(pdf, sorted(package.hidden))
 
 
-def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
+def _upgrade(request: ConversionRequest) -> bytes:
+    """Convert a legacy document to OpenDocument, from which hidden content can be removed."""
+    if not request.folder:
+        raise OfficeError("legacy")
+    if not request.data.startswith(_LEGACY_SIGNATURES):  # LibreOffice would show any bytes as text
+        raise OfficeError("unconverted")
+    extension = file_extension(request.name)
+    try:
+        return _run_libreoffice(request.data, extension, LEGACY_FORMATS[extension], request.folder)
+    except (OSError, subprocess.SubprocessError) as error:
+        raise OfficeError("unconverted") from error
+
+
+def _run_libreoffice(data: bytes, extension: str, target: str, parent: str) -> bytes:
     """Convert with a new profile, which is independent of the user's settings and open windows."""
     settings = "".join(
         f'<item oor:path="/org.openoffice.{path}">'
@@ -94,21 +110,21 @@ def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
         for name, value in values.items()
     )
     with tempfile.TemporaryDirectory(dir=parent, ignore_cleanup_errors=True) as folder:
-        source = Path(folder, f"document.{package.format}")
+        source = Path(folder, f"document.{extension}")
         profile = Path(folder, "profile")
-        source.write_bytes(package.to_bytes())
+        source.write_bytes(data)
         (profile / "user").mkdir(parents=True)
         (profile / "user" / "registrymodifications.xcu").write_text(
             f'<oor:items xmlns:oor="http://openoffice.org/2001/registry">{settings}</oor:items>', "utf-8"
         )
-        options = ("--headless", "--norestore", "--convert-to", "pdf", "--outdir", folder)
+        options = ("--headless", "--norestore", "--convert-to", target, "--outdir", folder)
         run_subprocess(
             [str(find_libreoffice()), f"-env:UserInstallation={profile.as_uri()}", *options, str(source)],
             timeout_s=WALL_CLOCK_FACTOR * CONVERSION_LIMITS.seconds,
             output=subprocess.DEVNULL,
             variables=dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder),
         ).check_returncode()
-        return source.with_suffix(".pdf").read_bytes()
+        return source.with_suffix(f".{target}").read_bytes()
 
 
 def _run_office2pdf(package: OfficePackage) -> bytes:

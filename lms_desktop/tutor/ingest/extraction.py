@@ -30,7 +30,8 @@ _MAX_LINE_BYTES: Final = 6 * MAX_PAGE_CHARS + 1024  # JSON escapes a character i
 _MAX_QUEUED_MESSAGES: Final = 64
 _POLL_INTERVAL_S: Final = 0.1
 _PARTIAL_SUFFIX: Final = ".part"
-_PERMANENT_PROBLEMS: Final = frozenset({"missing", "empty", "no_text", "encrypted"})  # no fallback can help
+# No fallback can help with these.
+_PERMANENT_PROBLEMS: Final = frozenset({"missing", "empty", "no_text", "encrypted", "legacy"})
 _PROBLEM_MESSAGES: Final = {
     "missing": translatable("The file cannot be read on this computer."),
     "empty": translatable("The file is empty. Upload it again."),
@@ -40,6 +41,10 @@ _PROBLEM_MESSAGES: Final = {
         "The file is password-protected, so the tutor cannot read it. Upload an unprotected copy."
     ),
     "damaged": translatable("The file is damaged. Save it again and upload the new copy."),
+    "legacy": translatable(
+        "The file has an old Office format. Upload it again from a computer that has LibreOffice, or save it "
+        "as .docx, .pptx or PDF."
+    ),
     "no_pages": translatable("The file has no pages."),
     "time": translatable("The file took too long to read. Print it to a new PDF and upload that instead."),
     "memory": translatable(

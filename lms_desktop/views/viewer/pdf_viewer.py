@@ -42,6 +42,7 @@ MAX_LISTED_ATTACHMENTS = 5
 
 PROBLEM_MESSAGES = {
     "other": N_("No preview is available for this file type."),
+    "legacy": N_("This file has an old Office format and no preview. Open it in an office app."),
     "empty": N_("The file is empty."),
     "password": N_("The file is password-protected."),
     "security": N_("The file uses an unsupported type of protection."),
