@@ -205,8 +205,10 @@ def main(arguments: list[str]) -> int:
         status = prepare(options.command, arguments)
         if status is not None:
             return status
+        import mathjax
         import strings
 
+        mathjax.install()
         strings.compile_catalogues()
         if options.command == "deb":
             import deb

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import contents
+import mathjax
 from packaging.utils import canonicalize_name
 
 from lms_desktop.gateway.assets import ASSETS, WebAsset
@@ -39,7 +40,7 @@ them by your own builds of the same version. Their source is at https://download
 So is FFmpeg (LGPL 2.1 or later), in the same folder: https://ffmpeg.org/download.html.
 So are libheif and libde265, in `_internal/pi_heif.libs`: https://github.com/strukturag/.
 The web page uses Pyodide under the MPL 2.0. Its source is at https://github.com/pyodide/pyodide.
-ziamath includes the font STIX Two Math, under the SIL Open Font License 1.1: https://www.stixfonts.org/.
+MathJax includes the font STIX Two Math, under the SIL Open Font License 1.1: https://www.stixfonts.org/.
 
 """
 
@@ -58,6 +59,10 @@ class Component:
 
 _TESSERACT = Component("tesseract-ocr", "5.5", "Apache-2.0", (contents.ROOT / "LICENSE",))
 """The library in tesserocr's wheels, and its model in `resources/tutor`."""
+_MATHJAX = [
+    Component(asset.name, asset.version, asset.licence, (mathjax.FOLDER / "LICENSE",), "npm")
+    for asset in mathjax.ASSETS
+]
 _SANDBOX = Component(
     "componentize-py", "0.25.1", "Apache-2.0 AND PSF-2.0", (contents.ROOT / "LICENSE",), "pypi"
 )
@@ -73,6 +78,7 @@ def gather(bundle: Path, work: Path) -> None:
         *(_model(model.published) for model in contents.search_models()),
         _TESSERACT,
         _SANDBOX,
+        *_MATHJAX,
         *(web_asset(asset) for asset in ASSETS if not asset.wheel_url),  # wheels are also installed natively
         *map(distribution, installed),
         *_system(work),

@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import mathjax
 import pytest
 import strings
 import zmq
@@ -70,6 +71,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_sessionstart() -> None:
     strings.compile_catalogues()
+    mathjax.install()
 
 
 @pytest.fixture(scope="session")

@@ -28,6 +28,7 @@ from lms_desktop.gateway.precompile import Files, Precompiler, digest_files, fin
 from lms_desktop.i18n import N_, _, available_languages
 from lms_desktop.resources import resource
 from lms_desktop.system import filesystem
+from lms_desktop.text.mathjax import PARSER_SCRIPTS
 
 WEB_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "web")
 """Holds the downloaded assets, the cache of `Precompiler` and the site."""
@@ -36,7 +37,7 @@ SITE_VARIABLE: Final = "LMS_DESKTOP_WEB_SITE"
 
 _PACKAGE: Final = Path(__file__).parents[1]
 _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|import_export|node|tutor|views)/")
-_LIBRARIES: Final = ("babel", "latex2mathml", "markdown-it-py", "mdurl", "pathspec", "tzdata", "webvtt-py")
+_LIBRARIES: Final = ("babel", "markdown-it-py", "mdurl", "pathspec", "tzdata", "webvtt-py")
 _RESOURCES: Final = ("translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
 _MESSAGES: Final = {
     "loading": N_("Loading ... The first visit takes longer."),
@@ -50,10 +51,8 @@ _MESSAGES: Final = {
 """What the page must be able to say without Python."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
 _STDLIB: Final = "vendor/python_stdlib.zip"
-_PROGRAM: Final = (
-    "from lms_desktop.web.browser import preload; preload(); import latex2mathml.converter, webvtt"
-)
-"""Imports what every visit needs, and the libraries for formulas and subtitles."""
+_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload(); import webvtt"
+"""Imports what every visit needs, and the library for subtitles."""
 _NEVER_IMPORTED_LATER: Final = re.compile(
     r"python/(lms_desktop|babel/messages"
     r"|_pyrepl|argparse|bdb|cmd|compileall|configparser|doctest|email|ftplib|http|imaplib|mailbox"
@@ -144,6 +143,8 @@ def _installed_files() -> Files:
             files[f"python/lms_desktop/{name}"] = data
     for pattern in _RESOURCES:
         files |= _read_folder(resource(), pattern, "python/resources/")
+    files |= {name: resource(name).read_bytes() for name in PARSER_SCRIPTS}
+    files["licences/mathjax.txt"] = resource("mathjax", "LICENSE").read_bytes()
     files["messages.js"] = _translate_messages()
     locales = {"root", *available_languages()}
     for library in _LIBRARIES:

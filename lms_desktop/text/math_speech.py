@@ -5,12 +5,13 @@ Anything longer than one term is closed with words such as "end fraction", so th
 
 import re
 import unicodedata
-from html import unescape
 from typing import Final
-from xml.etree.ElementTree import Element, ParseError, fromstring
+from xml.etree.ElementTree import Element
 
 from lms_desktop.i18n import N_, _
-from lms_desktop.text.tex_text import parse_tex
+from lms_desktop.text.mathjax import parse_tex
+from lms_desktop.text.mathml import FormulaError, parse_mathml, split_scripts
+from lms_desktop.text.tex_text import ARROWS
 
 _WORDS: Final = {
     symbol: words
@@ -39,7 +40,7 @@ _WORDS: Final = {
         "⊥⟂": N_("is perpendicular to"),
         "∠": N_("angle"),
         "→⟶": N_("goes to"),
-        "⇌": N_("is in equilibrium with"),
+        "⇌⇄⥂⥃": N_("is in equilibrium with"),
         "⇒⟹": N_("implies"),
         "⇔⟺": N_("if and only if"),
         "∞": N_("infinity"),
@@ -83,15 +84,17 @@ _PROSE_SYMBOL: Final = re.compile(
 
 def speak_tex(tex: str) -> str:
     """Return TeX, with or without dollar signs, as words. Invalid TeX is read symbol by symbol."""
-    root = parse_tex(tex.strip("$"))
-    return _tidy(_speak_token(tex.strip("$")) if root is None else _speak(root))
+    try:
+        return _tidy(_speak(parse_tex(tex if tex.startswith("$") else f"${tex}$")))
+    except FormulaError:
+        return _tidy(_speak_token(tex))
 
 
 def speak_mathml(mathml: str) -> str:
     """Return sanitised presentation MathML as words, or "" if it is malformed."""
     try:
-        return _tidy(_speak(fromstring(mathml)))
-    except (ParseError, RecursionError):
+        return _tidy(_speak(parse_mathml(mathml)))
+    except FormulaError:
         return ""
 
 
@@ -114,8 +117,8 @@ def speak_power(exponent: str) -> str:
 
 def _speak(element: Element) -> str:  # noqa: C901 - one case per MathML element
     parts = [_tidy(_speak(child)) for child in element]
-    symbols = [unescape("".join(child.itertext())).strip() for child in element]
-    tag = element.tag.rpartition("}")[2]
+    symbols = ["".join(child.itertext()).strip() for child in element]
+    tag = element.tag
     whole = " ".join(parts)
     match tag, parts:
         case "mfrac", [top, bottom]:
@@ -126,6 +129,14 @@ def _speak(element: Element) -> str:  # noqa: C901 - one case per MathML element
             return _speak_root(base, degree)
         case "mover", [base, _accent] if symbols[1] in _ACCENTS:
             return _(_ACCENTS[symbols[1]]).format(term=base)
+        case "mover" | "munder" | "munderover", [arrow, *conditions] if symbols[0].startswith(ARROWS):
+            return ", ".join(filter(None, [arrow, *reversed(conditions)])) + ","
+        case "msubsup", ["", lower, upper]:  # an isotope's numbers
+            return ", ".join(filter(None, (upper, lower)))
+        case "mmultiscripts", [base, *_scripts]:
+            before, after = split_scripts(element)
+            terms = [*map(_speak, reversed(before)), base, *map(_speak, after)]
+            return ", ".join(filter(None, map(_tidy, terms)))
         case "msubsup" | "munderover", [base, lower, upper] if symbols[0] in ("∑", "∏", "∫"):
             return _("{operator} from {lower} to {upper} of").format(operator=base, lower=lower, upper=upper)
         case "msup" | "mover", [base, upper]:
@@ -136,9 +147,9 @@ def _speak(element: Element) -> str:  # noqa: C901 - one case per MathML element
             return _speak_table(rows)
         case "mtr", cells:
             return ", ".join(filter(None, cells))
-        case "mphantom" | "annotation" | "annotation-xml", _parts:
+        case "mphantom", _parts:
             return ""
-    text = unescape(element.text or "")
+    text = element.text or ""
     return speak_prose(text) if tag == "mtext" else f"{_speak_token(text)} {whole}"
 
 

@@ -2,25 +2,27 @@
 
 import re
 from functools import lru_cache
-from html import unescape
 from typing import Final
 from xml.etree.ElementTree import Element
 
 from lms_desktop.text.markdown import TEX, read_tex
+from lms_desktop.text.mathjax import parse_tex
+from lms_desktop.text.mathml import FormulaError
 
-MAX_DEPTH: Final = 60
+ARROWS: Final = tuple("→⟶←⟵↔⟷⇌⇄⥂⥃")
+"""What is written above or below these is a condition, not a power."""
 _SCRIPTS: Final = {
-    "^": dict(zip("0123456789+-−=()nix∘′", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁼⁽⁾ⁿⁱˣ°′", strict=True)),
+    "^": dict(zip("0123456789+-−=()nix∘′″‴", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁼⁽⁾ⁿⁱˣ°′″‴", strict=True)),
     "_": dict(zip("0123456789+-−=()nix", "₀₁₂₃₄₅₆₇₈₉₊₋₋₌₍₎ₙᵢₓ", strict=True)),
 }
 _ACCENTS: Final = {"→": "\u20d7", "¯": "\u0305", "―": "\u0305", "^": "\u0302", "˙": "\u0307", "~": "\u0303"}
-_SPACED: Final = re.compile(r"[=<>≤≥≠≈≡→⇒⇌∈×÷]|(?<=[\w)])[+−±](?=[\w(√])")
+_SPACED: Final = re.compile(r"[=<>≤≥≠≈≡→⟶←⟵⟷⇄⥂⥃⇒⇌∈×÷]|(?<=[\w)⁺⁻])[+−±](?=[\w(√])")
 _WORDING: Final = re.compile(r'(?<=[$)\]])\{spoken="[^"]*"\}')
 
 
 def replace_tex(text: str) -> str:
     """Replace each formula, so that `$x^2 \\le \\frac{1}{2}$` becomes "x² ≤ 1/2". Other text is kept."""
-    return TEX.sub(lambda match: _convert(read_tex(match).strip("$")), _WORDING.sub("", text))
+    return TEX.sub(lambda match: _convert(read_tex(match)), _WORDING.sub("", text))
 
 
 def format_script(mark: str, text: str) -> str:
@@ -29,29 +31,16 @@ def format_script(mark: str, text: str) -> str:
     return "".join(letters[letter] for letter in text) if set(text) <= set(letters) else mark + _group(text)
 
 
-def parse_tex(tex: str) -> Element | None:
-    """Return TeX without delimiters as MathML, or None if it is invalid or defines macros."""
-    from latex2mathml.converter import convert_to_element  # reads its symbol table on import
-
-    if re.search(r"\\(def|(re)?new)", tex):  # macros can grow exponentially
-        return None
-    try:
-        root = convert_to_element(tex)
-    except Exception:  # latex2mathml has no common base class for its errors
-        return None
-    level = [root]
-    for _depth in range(MAX_DEPTH):
-        level = [child for element in level for child in element]
-    return None if level else root
-
-
 @lru_cache(maxsize=1024)
 def _convert(tex: str) -> str:
-    text = tex if (root := parse_tex(tex)) is None else _linearise(root)
-    return " ".join(_SPACED.sub(r" \g<0> ", text.replace("\\", " ")).split())
+    try:
+        text = _linearise(parse_tex(tex))
+    except FormulaError:
+        return " ".join(tex.strip("$").split())
+    return " ".join(_SPACED.sub(r" \g<0> ", text).split())
 
 
-def _linearise(element: Element) -> str:
+def _linearise(element: Element) -> str:  # noqa: C901 - one case per MathML element
     parts = [_linearise(child) for child in element]
     match element.tag, parts:
         case "mfrac", [top, bottom]:
@@ -62,6 +51,8 @@ def _linearise(element: Element) -> str:
             )
         case "mover", [base, accent] if accent in _ACCENTS:
             text = base + _ACCENTS[accent]
+        case "mover" | "munder" | "munderover", [arrow, *conditions] if arrow.strip().startswith(ARROWS):
+            text = f"{arrow} [{', '.join(filter(None, map(str.strip, reversed(conditions))))}] "
         case "msup" | "mover", [base, upper]:
             text = base + format_script("^", upper)
         case "msub" | "munder" | "msubsup" | "munderover", [base, *scripts]:
@@ -72,11 +63,13 @@ def _linearise(element: Element) -> str:
             text = f"{format_script('^', degree)}√{_group(base)}"
         case "mtable" | "mtr", _:
             text = ("; " if element.tag == "mtable" else " ").join(parts)
-        case "mspace" | "mphantom", _:
-            text = " "
+        case "mphantom", _:
+            text = ""
+        case "mspace", _:
+            text = "" if element.get("width", "").startswith("-") else " "
         case _:
-            text = unescape(element.text or "") + "".join(parts)
-    return text + " " if element.tag == "mi" and len(text) > 1 else text
+            text = (element.text or "").replace("\N{FUNCTION APPLICATION}", " ") + "".join(parts)
+    return text
 
 
 def _group(term: str) -> str:

@@ -8,8 +8,7 @@ import re
 from collections.abc import Iterator, Sequence
 from html.parser import HTMLParser
 from typing import Final
-
-from latex2mathml.converter import convert
+from xml.etree import ElementTree
 
 from lms_desktop.assessment.text import item_html
 from lms_desktop.i18n import _
@@ -22,7 +21,10 @@ from lms_desktop.text.markdown import (
     markdown_to_html,
     read_tex,
 )
+from lms_desktop.text.mathjax import parse_tex
+from lms_desktop.text.mathml import FormulaError, normalise_mathml
 from lms_desktop.web.elements import Content, Element, banner, call, h, link
+from lms_desktop.web.formulas import math_element
 
 MAX_CHARS: Final = 200_000
 MAX_ELEMENTS: Final = 10_000
@@ -31,10 +33,6 @@ MAX_DEPTH: Final = 40
 _HTML: Final = re.compile(
     r"b|blockquote|br|caption|code|d[dlt]|del|details|div|em|figcaption|figure|hr|i|ins|kbd|li|mark|[ou]l|p|s"
     r"|small|strong|su[bp]|summary|t(body|head|foot|[dhr])|u"
-)
-_MATHML: Final = re.compile(
-    r"m(ath|[inos]|frac|multiscripts|over|padded|phantom|prescripts|root|row|space|sqrt|style|su[bp]|subsup"
-    r"|table|t[dr]|text|under|underover)"
 )
 _DROPPED: Final = re.compile(r"annotation(-xml)?|head|noscript|script|style|template|title")
 _OMITTED: Final = re.compile(r"audio|canvas|iframe|object|svg|video")
@@ -52,10 +50,6 @@ _ATTRIBUTES: Final = {
     "rowspan": "[0-9]{1,2}",
     "start": "[0-9]{1,9}",
     "type": "[1aAiI]",
-    "display": "block",
-    "mathvariant": "normal",
-    **dict.fromkeys(("accent", "displaystyle", "fence", "stretchy"), "true|false"),
-    **dict.fromkeys(("linethickness", "width"), r"0|[0-9](\.[0-9]+)?em"),
 }
 _EXTERNAL_URL: Final = re.compile(r"(https?://|mailto:)\S{1,2000}", re.IGNORECASE)
 
@@ -141,7 +135,11 @@ class _TreeParser(HTMLParser):
             self._open.pop()
         self._count += 1
         self.is_full |= self._count > MAX_ELEMENTS or len(self._open) > MAX_DEPTH
-        if not self.is_full:
+        if self.is_full:
+            for unfinished in self._open:
+                if unfinished.tag == "math":  # a part of it would be another formula
+                    unfinished.children.clear()
+        else:
             element = Element(tag, {name: value or "" for name, value in attrs}, [])
             self._open[-1].children.append(element)
             if not _VOID.fullmatch(tag):
@@ -168,6 +166,8 @@ def _clean(node: Element | str, course: int, files: str) -> Content:
         return h("span.omitted", _("Embedded content is not shown."))
     if tag == "img":
         return _image(attrs, files)
+    if tag == "math":
+        return _mathml(node)
     if "math" in classes and (tex := TEX.fullmatch(node.text)):
         return _formula(read_tex(tex), attrs.get("data-spoken"))
     return _rebuild(node, [_clean(child, course, files) for child in node.children], course)
@@ -187,11 +187,7 @@ def _rebuild(node: Element, children: Content, course: int) -> Content:
         return h("div.scroll", h(tag, children), tabindex=0)
     if alignment := re.search(r"text-align:\s*(\w+)", attrs.get("style", "")):
         attrs["align"] = alignment[1]
-    return h(tag, children, **_allowed(attrs)) if _HTML.fullmatch(tag) else _clean_math(node, children)
-
-
-def _clean_math(node: Element, children: Content) -> Content:
-    return h(node.tag, children, **_allowed(node.attrs)) if _MATHML.fullmatch(node.tag) else children
+    return h(tag, children, **_allowed(attrs)) if _HTML.fullmatch(tag) else children
 
 
 def _allowed(attrs: dict[str, str]) -> dict[str, str]:
@@ -207,18 +203,30 @@ def _image(attrs: dict[str, str], files: str) -> Element:
 
 
 def _formula(tex: str, spoken: str | None) -> Element:
-    """Convert TeX to MathML, which browsers typeset and screen readers speak. Invalid TeX stays as typed."""
-
-    def clean(node: Element | str) -> Content:
-        return node if isinstance(node, str) else _clean_math(node, list(map(clean, node.children)))
-
-    is_block = tex.startswith("$$")
-    if re.search(r"\\(def|(re)?new(command|environment))\b", tex):  # macros can expand without bound
-        return h("code", tex)
+    """Convert TeX to MathML. Invalid TeX stays as typed."""
     try:
-        source = (tex[2:-2] if is_block else tex[1:-1]).replace("{aligned}", "{align*}")
-        parser = _TreeParser(convert(source, display="block" if is_block else "inline"))
-    except Exception:  # latex2mathml has no common base class for its errors
+        math = math_element(parse_tex(tex))
+    except FormulaError:
         return h("code", tex)
-    math = tex if parser.is_full else clean(parser.root)
-    return h("span.formula.scroll" if is_block else "span", math, role=spoken and "img", aria_label=spoken)
+    selector = "span.formula.scroll" if tex.startswith("$$") else "span"
+    return h(selector, math, role=spoken and "img", aria_label=spoken)
+
+
+def _mathml(node: Element) -> Element:
+    try:
+        math = math_element(normalise_mathml(_to_xml(node)))
+    except FormulaError:
+        return h("span.omitted", f"[{_('Formula not shown')} – {node.text.strip()}]")
+    return h("span.formula.scroll", math) if "display" in math.attrs else math
+
+
+def _to_xml(node: Element) -> ElementTree.Element:
+    element = ElementTree.Element(node.tag, node.attrs)
+    for child in node.children:
+        if isinstance(child, Element):
+            element.append(_to_xml(child))
+        elif len(element):
+            element[-1].tail = (element[-1].tail or "") + child
+        else:
+            element.text = (element.text or "") + child
+    return element

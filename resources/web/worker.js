@@ -4,6 +4,8 @@
 // before any secret is read, and carries on. Later visits run from that snapshot.
 // Pyodide marks its snapshot options as private, so check this file when changing its version.
 
+import "./mathjax/input.js";
+import "./formulas/parse.js";
 import { gateway } from "./config.js";
 import * as photos from "./photos.js";
 import * as storage from "./storage.js";

@@ -140,6 +140,12 @@ def test_images_from_a_link_only_folder_stay_in_pages(read: Read, backup: Moodle
     assert (outline(model), len(model.images)) == ("General, [Art], Open, Read chapter 3", 1)
 
 
+def test_a_page_lists_the_formulas_that_cannot_be_drawn(read: Read, backup: MoodleBackup) -> None:
+    backup.add("page", "Water", content=r"<p>\(\ce{H2O}\) is \(\chemfig{H-O-H}\)</p>")
+    (note,) = find(read(backup.finish()), "Water").notes
+    assert r"\chemfig is not known" in note
+
+
 def test_names_that_windows_replaced_are_found(read: Read) -> None:
     files = canvas_course()
     files["imsmanifest.xml"] = str(files["imsmanifest.xml"]).replace("essay.html", "a|b.html")

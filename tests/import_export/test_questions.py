@@ -168,12 +168,15 @@ def test_text_that_looks_like_markup_arrives_unchanged(text: str) -> None:
 def test_whatever_is_lost_is_noted() -> None:
     texts = TextImporter(lambda _url: None)
     source = texts.convert(
-        r'\(a<b\) \(\ce{O}\left(\frac12\right)\)<img src="a.png"><video></video><i hidden>SECRET</i>'
+        r'\(a<b\) \(\ce{O}\chemfig{O}\left(\frac12\right)\)<img src="a.png"><video></video><i hidden>SECRET</i>'
     )
     assert source.startswith("$a<b$")
     assert "SECRET" not in source
     assert all(
-        word in note for word, note in zip(("a.png", "video", "Hidden", r"\ce"), texts.notes, strict=True)
+        word in note
+        for word, note in zip(
+            ("a.png", "video", "Hidden", r"\chemfig is not known"), texts.notes, strict=True
+        )
     )
 
 

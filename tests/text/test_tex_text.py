@@ -18,6 +18,9 @@ from lms_desktop.text.tex_text import replace_tex
         (r"$H_2O$ at $90^\circ$", "H₂O at 90°"),
         (r"$\sin\theta<2^{k}$", "sin θ < 2^k"),
         (r'$x^2${spoken="x squared"}', "x²"),
+        (r"$\ce{CaCO3 ->[heat] CaO + CO2}$", "CaCO₃ → [heat] CaO + CO₂"),
+        (r"$\ce{^{14}C + SO4^2-}$", "¹⁴C + SO₄²⁻"),
+        (r"$\unknown{x}$", r"\unknown{x}"),
         ("It costs $5 or $10", "It costs $5 or $10"),
     ],
 )

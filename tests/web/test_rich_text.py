@@ -20,7 +20,7 @@ def find(root: Element, tag: str) -> list[Element]:
         '<div><img src="https://example.org/steal" onerror="steal()"><iframe src="steal"></iframe></div>',
         '<div><svg onload="steal()"><a href="steal">a</a></svg><form action="steal"></div>',
         '<math href="steal"><mtext><p.steal>a</p.steal></mtext></math>',
-        r"$\href{steal}{x}$",
+        r"$\mmlToken{mi}[href='steal',style='steal',class='steal']{x}$",
         "::: notes\nsteal\n:::\n\n<p hidden>steal</p><!-- steal -->",
     ],
 )
@@ -36,6 +36,32 @@ def test_formatting_links_and_formulas_are_kept() -> None:
     assert find(page, "ol")[0].attrs["type"] == "a"
     assert (find(page, "math")[0].text, find(page, "msup")[0].text) == ("x2<4", "x2")
     assert [link.attrs["href"] for link in find(page, "a")] == ["#/item/7/9007199254740993", "https://a.org"]
+
+
+@pytest.mark.parametrize(
+    ("source", "shown"),
+    [
+        (r"$\mathbb{R}\mathbf{F}$", "ℝ𝐅"),
+        (r"$\ce{A <=> B}$", "A⇌B"),
+        (r"$\unknown{x}$", r"$\unknown{x}$"),
+        ('<math><mfenced open="["><mn>1</mn><mn>2</mn></mfenced></math>', "[1,2)"),
+        ("<math><mstack><mn>1</mn></mstack></math>", "[Formula not shown – 1]"),
+    ],
+)
+def test_formulas_keep_what_browsers_would_ignore(source: str, shown: str) -> None:
+    assert render_content(source).text.strip() == shown
+
+
+def test_cancelled_units_and_empty_scripts_are_kept() -> None:
+    isotope = "<mmultiscripts><mi>C</mi><mprescripts/><none/><mn>14</mn></mmultiscripts>"
+    page = render_content(rf"$\cancel{{g}}$ <math>{isotope}</math>")
+    assert find(page, "menclose")[0].attrs == {"notation": "updiagonalstrike"}
+    assert len(find(page, "mmultiscripts")[0].children) == 4
+
+
+def test_a_formula_is_never_cut_short() -> None:
+    page = render_content("<div>" + "<br>" * (MAX_ELEMENTS - 3) + "<math><mn>1</mn><mn>2</mn></math>")
+    assert "1" not in page.text
 
 
 def test_invalid_formulas_and_html_in_feedback_are_shown_as_typed() -> None:

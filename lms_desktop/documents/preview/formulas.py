@@ -1,58 +1,90 @@
-"""Typesets TeX and MathML with ziamath, in the preview subprocess."""
+"""Typesets TeX and MathML in the preview subprocess: MathJax lays them out, and Qt paints them."""
 
-import re
-from functools import lru_cache
+import json
+from collections.abc import Callable
+from functools import cache, lru_cache
+from math import ceil, floor
 from typing import Final
+from xml.etree.ElementTree import Element, fromstring, tostring
 
-from ziamath.config import config
-from ziamath.zmath import Latex, Math, loadedfonts
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QFontMetricsF, QImage, QPainter
 
 from lms_desktop.documents.preview.content import Formula, FormulaImage
-from lms_desktop.documents.preview.svg import rasterize_svg
+from lms_desktop.documents.preview.formula_check import parse_formula
+from lms_desktop.documents.preview.formula_shapes import (
+    UNITS_PER_EM,
+    shapes,
+    text_font,
+    text_outline,
+    view_box,
+)
+from lms_desktop.documents.typeset import load_fonts
+from lms_desktop.resources import resource
+from lms_desktop.text.mathjax import load_function, read_reply
+from lms_desktop.text.mathml import FormulaError
 
 FONT_PX: Final = 48  # the view scales down to its own font size
-MAX_FORMULA_PIXELS: Final = 1_000_000
-
-# Valid TeX that ziamath 0.13 rejects or draws wrongly, with an equivalent that it draws correctly.
-_REWRITES: Final = (
-    (r"\\(begin|end)\{equation\*?\}|\\label\{[^{}]*\}|\\nonumber|\\notag", ""),
-    (r"\\binom\s*(\w)\s*(\w)", r"\\binom{\1}{\2}"),
-    (r"\\not\s*=", r"\\neq "),
-    (r"\\not\s*\\in\b", r"\\notin "),
-)
-
-config.svg2 = False  # QtSvg drops the glyphs of SVG 2 output
+FULL_RESOLUTION_AREA: Final = 450  # square em; a larger formula gets fewer pixels per em
+MAX_SIDE: Final = 200  # em
+_MARGIN: Final = 0.03 * UNITS_PER_EM
 
 
 @lru_cache(maxsize=256)
 def typeset_formula(formula: Formula, font_px: int = FONT_PX) -> FormulaImage | None:
-    """Return a formula's image with `font_px` pixels per em, or None if the formula is invalid."""
-    zoom = font_px / FONT_PX
+    """Return a formula's image with `font_px` pixels per em, or None if any part of it cannot be drawn."""
     try:
-        math = Math(formula.mathml, size=FONT_PX) if formula.mathml else _parse_tex(formula.text)
-        svg = math.svgxml()
-        _left, top, _width, height = map(float, svg.attrib["viewBox"].split())
-        image = rasterize_svg(svg, round(MAX_FORMULA_PIXELS * zoom**2), zoom=zoom)
-    except Exception:  # ziamath and latex2mathml have no common base class for their errors
+        return paint_formula(lay_out_formula(formula), font_px)
+    except (FormulaError, ValueError):  # MathJax passes on lengths that are not numbers
         return None
-    image.invertPixels()
-    pixels = bytes(image.constBits())
-    alpha = bytes(map(max, pixels[0::4], pixels[1::4], pixels[2::4]))  # coloured glyphs are opaque too
-    return FormulaImage(alpha, image.width(), image.height(), -top / FONT_PX, (top + height) / FONT_PX)
 
 
-def missing_formula_glyphs(formula: Formula) -> str:
-    """Return the distinct characters of a formula's source that the font of formulas does not have."""
-    font = loadedfonts["default"]
-    chars = {char for char in formula.text if char.isprintable() and not char.isascii()}
-    return "".join(sorted(char for char in chars if not font.glyphindex(char)))
+def lay_out_formula(formula: Formula) -> Element:
+    """Return MathJax's SVG, whose baseline is at y = 0. Raises `FormulaError`."""
+    mathml = tostring(parse_formula(formula), "unicode")
+    return fromstring(read_reply(_layout_engine()(mathml)))
 
 
-def _parse_tex(text: str) -> Math:
-    is_inline = not text.startswith("$$")
-    tex = text[1:-1] if is_inline else text[2:-2]
-    for pattern, replacement in _REWRITES:
-        tex = re.sub(pattern, replacement, tex)
-    tex = re.sub(r"\\text\{[^{}]*\}", lambda match: match[0].replace("<", r"}<\text{"), tex)
-    tex = re.sub(r"\\tag\{([^{}]*)\}", r"\\qquad\\text{(\1)}", tex)  # ziamath assumes a fixed column width
-    return Latex(tex, size=FONT_PX, inline=is_inline)
+@cache
+def _layout_engine() -> Callable[..., str]:
+    load_fonts("NotoSansDevanagari-Regular.ttf")
+    scripts = ("mathjax/output/svg.js", "mathjax/font.js", "formulas/layout.js")
+    return load_function("mathmlToSvg", *scripts, readFontFile=_read_font_file, measureText=_measure_text)
+
+
+def _read_font_file(name: str) -> str:
+    return resource("mathjax", "font", name).read_text("utf-8")
+
+
+def _measure_text(text: str) -> str:
+    """Return the JSON of the width, height and depth in em of text that MathJax's font lacks."""
+    ink = text_outline(text).boundingRect()
+    size = {"w": QFontMetricsF(text_font()).horizontalAdvance(text), "h": -ink.top(), "d": ink.bottom()}
+    return json.dumps({name: length / UNITS_PER_EM for name, length in size.items()})
+
+
+def paint_formula(svg: Element, font_px: int) -> FormulaImage:
+    """Paint a result of `lay_out_formula`. Raises like `shapes`, also if it is longer than `MAX_SIDE`."""
+    outlines = [outline for child in svg for outline in shapes(child)]
+    box = view_box(svg)
+    for outline in outlines:  # overlapping and smashed parts lie outside of it
+        box = box.united(outline.boundingRect())
+    box.adjust(-_MARGIN, -_MARGIN, _MARGIN, _MARGIN)
+    if max(box.width(), box.height()) > MAX_SIDE * UNITS_PER_EM:
+        raise FormulaError
+    area = box.width() * box.height() / UNITS_PER_EM**2
+    pixels_per_em = font_px * min((FULL_RESOLUTION_AREA / area) ** 0.5, 1)
+    scale = pixels_per_em / UNITS_PER_EM
+    top = floor(box.top() * scale)
+    bottom = ceil(box.bottom() * scale)
+    width = 4 * ceil(box.width() * scale / 4)  # Qt would pad other rows
+    image = QImage(width, bottom - top, QImage.Format.Format_Alpha8)
+    image.fill(0)
+    with QPainter(image) as painter:
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        painter.translate(-box.left() * scale, -top)
+        painter.scale(scale, scale)
+        for outline in outlines:
+            painter.fillPath(outline, Qt.GlobalColor.black)
+    alpha = bytes(image.constBits())
+    return FormulaImage(alpha, width, image.height(), -top / pixels_per_em, bottom / pixels_per_em)

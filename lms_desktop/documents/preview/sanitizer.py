@@ -84,6 +84,18 @@ def render_html(html: str, decode_image: ImageDecoder, *, find_tex: bool = True)
     return _Sanitizer(decode_image, find_tex=find_tex).run(html)
 
 
+def read_formula(element: Any) -> Formula | None:
+    """Return the formula of a `math` element or of Markdown's `<span class="math">`, and otherwise None."""
+    if element.tag == "math":
+        tex = element.xpath("string(.//annotation[@encoding='application/x-tex'])").strip()
+        etree.strip_elements(element, "annotation", "annotation-xml", with_tail=False)
+        text = f"${tex}$" if tex else read_element(element).strip()
+        return Formula(text[:MAX_VISIBLE_CHARS], _to_xml(element))
+    if "math" in element.classes and (match := TEX.fullmatch(element.text or "")):
+        return Formula(read_tex(match), spoken=element.get("data-spoken", ""))
+    return None
+
+
 class _Sanitizer:
     def __init__(self, decode_image: ImageDecoder, *, find_tex: bool) -> None:
         self._decode_image = decode_image
@@ -139,14 +151,9 @@ class _Sanitizer:
                 code = self._take(element.text_content().strip("\n"))
                 language = _LANGUAGE.search(" ".join(element.xpath("@class | code/@class")))
                 return f"<pre>{self._embed(CodeBlock(code, language[1])) if language else escape(code)}</pre>"
-            case "math":
-                tex = element.xpath("string(.//annotation[@encoding='application/x-tex'])").strip()
-                etree.strip_elements(element, "annotation", "annotation-xml", with_tail=False)
-                text = f"${tex}$" if tex else read_element(element).strip()
-                return self._formula(Formula(self._take(text), _to_xml(element)), element)
-            case "span" if "math" in element.classes and (tex := TEX.fullmatch(element.text or "")):
-                spoken = element.get("data-spoken", "")
-                return self._formula(Formula(self._take(read_tex(tex)), spoken=spoken), element)
+            case "math" | "span" if formula := read_formula(element):
+                self._chars_left -= len(formula.text)  # a part of it would be another formula
+                return self._formula(formula, element)
             case "img":
                 return self._image(element.get("src", ""), element.get("alt", ""), element.get("width", ""))
             case "svg":

@@ -19,6 +19,7 @@ from lms_desktop.documents.text.layout import (
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.text.csv_table import csv_reader
 from lms_desktop.text.markdown import is_hidden_element, markdown_to_html
+from lms_desktop.text.mathml import split_scripts
 from lms_desktop.text.subtitles import Cue, is_subtitle, parse_cues
 
 _MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
@@ -160,10 +161,36 @@ def read_element(element: Any) -> str:
         case "msup" | "msub" | "msubsup" if len(element) > 1:
             base, first, *rest = (read_element(part).strip() for part in element)
             return base + script(first, raised=element.tag == "msup") + script("".join(rest), raised=True)
+        case "mroot" | "mmultiscripts" | "mfenced" | "mtable" | "mphantom":
+            return _read_math_layout(element)
         case "ol" | "ul":
             _set_markers(element)
     children = [read_element(child) + _collapse(child.tail) for child in element]
     return _format_element(element, _collapse(element.text) + "".join(children))
+
+
+def _read_math_layout(element: Any) -> str:
+    """Read a MathML element whose parts would mean something else if they were simply joined."""
+    parts = [read_element(part).strip() for part in element]
+    match element.tag, parts:
+        case "mroot", [base, degree]:
+            return f" {script(degree, raised=True)}√{parenthesize(base)}"
+        case "mmultiscripts", [base, *_scripts]:
+            before, after = split_scripts(element)
+            return f" {_read_scripts(before)}{base}{_read_scripts(after)}"
+        case "mfenced", _:
+            separator = element.get("separators", ",")[:1]
+            return element.get("open", "(") + separator.join(parts) + element.get("close", ")")
+        case "mtable", _:
+            return "; ".join(" ".join(map(read_element, row)) for row in element)
+        case "mphantom", _:
+            return " "
+    return " ".join(parts)
+
+
+def _read_scripts(scripts: list[Any]) -> str:
+    texts = (read_element(part).strip() for part in scripts)
+    return "".join(script(text, raised=number % 2 == 1) for number, text in enumerate(texts))
 
 
 def _read_preformatted(element: Any) -> str:

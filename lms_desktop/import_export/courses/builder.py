@@ -16,6 +16,7 @@ from msgspec import msgpack
 from msgspec.structs import replace
 
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradeCategory, GradeItemRule, GradingScheme
+from lms_desktop.documents.preview.formula_check import formula_notes
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import _, current_language, format_integer
 from lms_desktop.import_export.courses.entries import (
@@ -168,6 +169,7 @@ class _ModelBuilder:
             texts.append(conversion.markdown)
             entry.notes += conversion.notes
         entry.text = clean_text("\n\n".join(filter(None, texts)))
+        entry.notes += formula_notes(content_to_html(entry.text))
         if entry.is_untitled:
             _promote_heading(entry)
         elif entry.kind is Kind.LINK:

@@ -2,16 +2,13 @@
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from html import escape
 from typing import Final
-
-from latex2mathml.converter import convert
 
 from lms_desktop.assessment.items import item_image
 from lms_desktop.assessment.prompts import ItemImage
 from lms_desktop.assessment.text import is_ordinary
-from lms_desktop.i18n import _
+from lms_desktop.documents.preview.formula_check import formula_problems
 from lms_desktop.text.html_to_markdown import data_url_bytes, html_to_markdown, image_suffix
 from lms_desktop.text.markdown import content_to_html, markdown_to_html
 
@@ -41,11 +38,7 @@ class TextImporter:
         markdown, notes = html_to_markdown(text, image=self._image)
         self.notes += notes
         html = content_to_html(markdown).strip()
-        for _delimiter, tex in MATH_SPAN.findall(html):
-            for command in filter(is_unknown_command, re.findall(r"\\\\|\\[a-zA-Z]+", tex)):
-                self.notes.append(
-                    _("The formula command {command} will be shown as text.").format(command=command)
-                )
+        self.notes += formula_problems(html)
         # In a question, one line of Markdown is never a heading, list or quote.
         return markdown if "\n" in markdown or html.startswith("<p>") else html
 
@@ -63,16 +56,6 @@ def text_to_html(text: str, *, guess: bool) -> str:
         return re.sub(r"(?<!>)\n(?![^<>]*>|\s*<)", "<br>", text)
     text = escape(text, quote=False).expandtabs(4)
     return re.sub(r"\n( *)", lambda match: "<br>" + "&nbsp;" * len(match[1]), text)
-
-
-@lru_cache(maxsize=2_000)
-def is_unknown_command(command: str) -> bool:
-    if command in (r"\\", r"\begin", r"\end", r"\hline", r"\label", r"\tag", r"\nonumber", r"\notag"):
-        return False
-    try:
-        return command in convert(f"x{command}{{a}}{{b}}")
-    except Exception:  # it is known, and needs other arguments; the library's errors have no base class
-        return False
 
 
 def with_mathjax_delimiters(html: str) -> str:

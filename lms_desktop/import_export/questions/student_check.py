@@ -2,18 +2,17 @@
 
 import re
 from collections.abc import Iterator
-from functools import lru_cache
 from string import ascii_lowercase
 from typing import Final
 
 import lxml.html
-from latex2mathml.converter import convert
 from msgspec.structs import replace
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.text import is_ordinary, item_html, item_plain_text
 from lms_desktop.assessment.types.base import ChoiceBody, InvalidItemError
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
+from lms_desktop.documents.preview.formula_check import formula_problems
 from lms_desktop.i18n import _
 
 _KEY: Final = re.compile(
@@ -54,8 +53,9 @@ def check_student_view(item: QuizItem) -> Iterator[str]:
                     _("Students would see the answer to a blank"),
                     hint=_("Check the question's type and the braces of its blanks."),
                 )
+            yield from formula_problems(item_html(text))
             formulas = root.xpath("//span[@class='math']/text()")
-            leftovers += (str(tex) for tex in formulas if not _is_drawable(tex.strip("$")))
+            leftovers += (str(tex) for tex in formulas if _has_markup(tex))
             text = " ".join(root.xpath("//text()[not(ancestor::code | ancestor::pre | ../@class[.='math'])]"))
         leftovers += _MARKUP.findall(text)
     if leftovers:
@@ -72,13 +72,8 @@ def check_student_view(item: QuizItem) -> Iterator[str]:
             yield _("A correct option and a wrong one look the same. Edit one of them.")
 
 
-@lru_cache(maxsize=2_000)
-def _is_drawable(tex: str) -> bool:
-    try:
-        convert(tex)
-    except Exception:  # the library's errors have no base class
-        return False
-    return not (BLANK_MARKER.search(tex) or re.search(r"</\w+>", tex))
+def _has_markup(tex: str) -> bool:
+    return bool(BLANK_MARKER.search(tex) or re.search(r"</\w+>", tex))
 
 
 def letter_options(item: QuizItem, notes: list[str]) -> QuizItem:

@@ -1,5 +1,6 @@
 """The dialogs for a formula, an image and a link. Each passes its result to `on_done`."""
 
+import asyncio
 import re
 from collections.abc import Callable
 from hashlib import sha256
@@ -16,6 +17,8 @@ from lms_desktop.school.limits import MAX_LINK_LENGTH
 from lms_desktop.text.html_blocks import Span, delimit_tex
 from lms_desktop.text.html_to_markdown import web_link
 from lms_desktop.text.markdown import ITEM_URL, TEX, item_url
+from lms_desktop.text.mathjax import parse_tex
+from lms_desktop.text.mathml import FormulaError
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
@@ -34,6 +37,7 @@ TEMPLATES = (
     ("≤", N_("Less than or equal to"), r"\le "),
     ("→", N_("Arrow"), r"\rightarrow "),
     ("π", N_("Pi"), r"\pi "),
+    ("H₂O", N_("Chemical formula"), r"\ce{}"),
 )
 
 
@@ -95,10 +99,9 @@ class FormulaDialog(Dialog):
 
     async def _submit(self) -> None:
         formula = self._formula()
+        await asyncio.to_thread(parse_tex, formula)  # its error names an unknown command
         if not TEX.fullmatch(formula) or await render_embed(Formula(formula)) is None:
-            raise InvalidInputError(
-                _("This formula cannot be displayed."), hint=_("Check its commands and braces.")
-            )
+            raise FormulaError
         self._on_done(self._span._replace(text=formula, spoken=" ".join(self.spoken.text().split())))
 
 

@@ -70,7 +70,7 @@ class EditorArea(EditorHost):
         self._buttons = {widget.objectName().rpartition(".")[2]: widget for widget in self._create_buttons()}
         self.toolbar = wrap_layout(FlowLayout(*self._buttons.values(), align_left=True, gap=2))
         named(self.toolbar, f"{field.objectName()}.toolbar", _("Formatting"))
-        self.setLayout(vbox(self.toolbar, self.banner, body, gap=4, stretch=2))
+        self.setLayout(vbox(self.toolbar, self.banner, body, self.formula_warning, gap=4, stretch=2))
         for widget in self._buttons.values():
             widget.installEventFilter(self)
         self._set_tab_stop(self._buttons["style"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from base64 import b64encode
 from collections.abc import Callable, Mapping, Sequence
@@ -30,6 +31,7 @@ from lms_desktop.client.courses.images import read_image, store_image
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.documents.preview.content import Formula, FormulaImage, ImageOutput
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
+from lms_desktop.documents.preview.formula_check import formula_problems
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS
@@ -72,6 +74,7 @@ from lms_desktop.views.widgets.theme import theme
 
 MAX_LINES = 17  # a taller field scrolls
 RELAYOUT_DELAY_MS = 30
+CHECK_DELAY_MS = 700
 MAX_NOTES = 6
 _UNSTORABLE = re.compile(f"[\0-\x08\x0b-\x1f{FORBIDDEN_CHARACTERS}]")
 T = TypeVar("T")
@@ -83,6 +86,7 @@ class EditorHost(QWidget):
     Attributes:
         course: Where images are stored and links lead, or 0 for the whole school.
         images: A question's own image files by name.
+        formula_warning: Names the first formula in the visible fields that cannot be displayed.
         shortcuts: The toolbar's actions by key sequence.
     """
 
@@ -96,6 +100,23 @@ class EditorHost(QWidget):
         self.images: Mapping[str, bytes] = {}
         self.shortcuts: dict[str, Callable[[], object]] = {}
         self.banner = Banner()
+        self.formula_warning = Banner()
+        self._checking = LatestTask(self)
+        self._check_timer = QTimer(self, singleShot=True, interval=CHECK_DELAY_MS)
+        self._check_timer.timeout.connect(self._start_check)
+
+    def check_formulas_soon(self) -> None:
+        """Update `formula_warning` once typing pauses."""
+        self._check_timer.start()
+
+    def _start_check(self) -> None:
+        self._checking.start(self._check_formulas())
+
+    async def _check_formulas(self) -> None:
+        fields = [field for field in self.findChildren(RichTextEdit) if field.isVisibleTo(self)]
+        texts = [(type(field).to_html, field.value()) for field in fields]
+        problems = (problem for to_html, text in texts for problem in formula_problems(to_html(text)))
+        self.formula_warning.set_message(await asyncio.to_thread(next, problems, ""), "warning")
 
 
 class RichTextEdit(QTextEdit):
@@ -353,6 +374,8 @@ class RichTextEdit(QTextEdit):
         return transparent_image(1, 1)
 
     def _find_embeds(self) -> None:
+        if self.isVisible() and self.host is not None:
+            self.host.check_formulas_soon()
         images = (values.toImageFormat() for values in self.document().allFormats() if values.isImageFormat())
         new = {
             image.name(): span

@@ -193,7 +193,7 @@ class RichTextView(QTextBrowser):
     def _next_pending(self) -> Formula | CodeBlock | AttachedImage | None:
         images = (image for image in self._results.values() if isinstance(image, FormulaImage | ImageOutput))
         if sum(image.width * image.height for image in images) > MAX_EMBED_PIXELS:
-            return None
+            self._results = dict.fromkeys(self._embeds()) | self._results
         return next((embed for embed in self._embeds() if embed not in self._results), None)
 
     def _start_loading(self) -> None:
@@ -310,13 +310,14 @@ class RichTextView(QTextBrowser):
                 return self._image_html(image, source.description) if image else ""
             case Markup(html):
                 return html
+            case Formula(text, mathml) if mathml and embed in self._results:  # its text is only approximate
+                return _omission_html(_("Formula not shown"), text)
             case Formula(text) | CodeBlock(text):
                 return escape(text)
             case AttachedImage(path, description):
                 return self._embed_html(OmittedContent("image", description or IMAGE_URL.sub("", path)[:200]))
             case OmittedContent(kind, description):
-                note = " – ".join(filter(None, (_(OMISSION_LABELS[kind]), description)))
-                return f'<i class="comment">[{escape(note)}]</i>'
+                return _omission_html(_(OMISSION_LABELS[kind]), description)
         return ""
 
     def _image_html(self, image: QImage, text: str = "", template: str = IMAGE_HTML) -> str:
@@ -349,6 +350,11 @@ def _wrap_mode(content: RichText) -> QTextOption.WrapMode:
     if any(isinstance(part, Markup) and "<table" in part.html for part in content.parts):
         return QTextOption.WrapMode.WordWrap
     return QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere
+
+
+def _omission_html(label: str, description: str) -> str:
+    note = " – ".join(filter(None, (label, description)))
+    return f'<i class="comment">[{escape(note)}]</i>'
 
 
 def _apply_style_sheet(document: QTextDocument) -> None:

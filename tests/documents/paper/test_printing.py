@@ -342,8 +342,7 @@ def test_what_cannot_be_printed_is_reported_once_in_the_users_language() -> None
         set_language("en")
     assert [warning.replace("\xa0", " ") for warning in test.warnings] == [
         "« Leaf a leaf » : Une image ou un enregistrement ne peut pas être imprimé.",
-        "« Formula » : Une formule n’est pas valide : son code source a été imprimé.",
-        "« Text ع » : Aucune police ne contient ces caractères : ع",
+        "« Formula » : Une formule ne peut pas être dessinée : son code source a été imprimé.",
         "« Ada \U0010fffd » : Aucune police ne contient ces caractères : \U0010fffd",
     ]
     assert "[a leaf]" in page_texts(test.copies)[0]

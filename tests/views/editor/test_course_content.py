@@ -91,6 +91,9 @@ def test_announcement_with_an_image_a_formula_and_a_link_reaches_a_student(omar:
     omar.type("formula_dialog.tex", "x^")
     omar.press("formula_dialog.ok")
     omar.wait_for_text("cannot be displayed")
+    omar.type("formula_dialog.tex", r"\sqr{x}")
+    omar.press("formula_dialog.ok")
+    omar.wait_for_text(r"\sqr is not known")
     omar.type("formula_dialog.tex", "x^2")
     omar.type("formula_dialog.spoken", "x squared")
     confirm(omar, "formula_dialog")
@@ -210,6 +213,15 @@ def test_a_50_megapixel_paste_and_a_dropped_document_lose_no_input(omar: Actor, 
         QApplication.sendEvent(editor.field.viewport(), event)
     omar.wait_for_text("notes.docx: This image is damaged")
     assert IMAGE_URL.sub("", editor.value()) == "Mine![]()![]()"
+
+
+def test_the_editor_names_an_unknown_command_until_it_is_corrected(omar: Actor) -> None:
+    editor = open_form(omar, AnnouncementDialog, None).text
+    for as_source in (False, True):
+        editor.field.set_value(r"Water is $\cee{H2O}$.", as_source=as_source)
+        omar.wait_for_text(r"\cee is not known")
+        editor.field.set_value(r"Water is $\ce{H2O}$.", as_source=as_source)
+        omar.wait_until(editor.formula_warning.isHidden)
 
 
 def test_locking_keeps_the_input_of_the_editors_dialogs(omar: Actor) -> None:

@@ -116,6 +116,17 @@ def test_invalid_formula_is_shown_as_typed(view: GeneratedText, run: Runner) -> 
     assert view.toPlainText() == f"$a^b^c$ and {IMAGE}"
 
 
+def test_mathml_that_cannot_be_drawn_is_marked(view: GeneratedText, run: Runner) -> None:
+    show(view, run, "<math><mstack><mn>12</mn></mstack></math>")
+    assert view.toPlainText() == "[Formula not shown – 12]"
+
+
+def test_ten_thousand_formulas_are_cut_with_a_notice(view: GeneratedText, run: Runner) -> None:
+    show(view, run, "$x$ " * 10_000)
+    assert view.toPlainText().startswith(IMAGE)
+    assert view.toPlainText().endswith("Only part of this file is shown.")
+
+
 def test_code_block_is_highlighted_and_keeps_its_layout(view: GeneratedText, run: Runner) -> None:
     show(view, run, "```py\nwhile a < b:\n\n    pass\n```")
     assert view.plain_text() == "while a < b:\n\n    pass"

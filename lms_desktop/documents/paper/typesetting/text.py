@@ -30,7 +30,7 @@ from lms_desktop.assessment.types.blanks import BLANK_MARKER
 from lms_desktop.documents.images import FORMATS, normalize_image
 from lms_desktop.documents.paper.typesetting.pieces import MM, PT, Piece, PlacedContent, TextSlice
 from lms_desktop.documents.preview.content import AttachedImage, CodeBlock, Embed, Formula, Markup, is_svg
-from lms_desktop.documents.preview.formulas import missing_formula_glyphs, typeset_formula
+from lms_desktop.documents.preview.formulas import typeset_formula
 from lms_desktop.documents.preview.image_render import open_image
 from lms_desktop.documents.preview.sanitizer import render_html
 from lms_desktop.documents.preview.svg import rasterize_svg
@@ -205,9 +205,8 @@ class TextLayouts:
             self._pictures[formula] = _draw_formula(formula)
         picture = self._pictures[formula]
         if picture is None:
-            self._warn(name, _("A formula is not valid, so its source was printed."))
+            self._warn(name, _("A formula cannot be drawn, so its source was printed."))
             return escape(formula.text)
-        self._warn_of_glyphs(name, missing_formula_glyphs(formula))
         return self._image_html(picture, min(picture.width, width))
 
     def _picture(self, name: str, images: Sequence[ItemImage]) -> _Picture | None:

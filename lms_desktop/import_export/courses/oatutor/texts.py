@@ -14,9 +14,10 @@ from lms_desktop.assessment.types.base import InvalidItemError
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.oatutor.files import Variables
 from lms_desktop.import_export.courses.parsing import clean_text
-from lms_desktop.import_export.questions.html_text import is_unknown_command
 from lms_desktop.text.markdown import TEX, escape_markdown, image_markdown
-from lms_desktop.text.tex_text import parse_tex, replace_tex
+from lms_desktop.text.mathjax import parse_tex
+from lms_desktop.text.mathml import FormulaError
+from lms_desktop.text.tex_text import replace_tex
 
 FIGURE: Final = re.compile(r"##([^\s#\\]+)(?:##)? *")
 VARIABLE: Final = re.compile(r"@\{([^{}]*)\}")
@@ -94,18 +95,14 @@ def _formula(tex: str) -> str:
 
 @lru_cache(maxsize=10_000)
 def _is_well_formed(tex: str) -> bool:
-    """Check what TeX requires but our lenient typesetter does not, and then ask the typesetter's parser."""
-    closers = {"{": "}", r"\left": r"\right", r"\begin": r"\end"}
-    expected = []
-    for token in re.findall(r"\\[a-zA-Z]+|\\.|\*\*|.", tex):
-        if token in closers:
-            expected.append(closers[token])
-        elif token in closers.values():
-            if not expected or expected.pop() != token:
-                return False
-        elif token in ("**", "$", "%", "#", "\\") or (token[1:].isalpha() and is_unknown_command(token)):
-            return False
-    return not expected and parse_tex(tex) is not None
+    """Return whether a formula is valid, and has nothing left of the notation that it was converted from."""
+    if {"**", "$", "%", "\\"} & set(re.findall(r"\\.|\*\*|.", tex)):
+        return False
+    try:
+        parse_tex(f"${tex}$")
+    except FormulaError:
+        return False
+    return True
 
 
 def _broken_formula(excerpt: str) -> InvalidItemError:
