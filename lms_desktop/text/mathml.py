@@ -20,10 +20,14 @@ _ARITY: Final = {
     **dict.fromkeys(("msubsup", "munderover"), 3),
 }
 _KNOWN: Final = TOKENS | _ROWS | {*_ARITY, "mmultiscripts", "mtable", "mtr"}
+_PARENTS: Final = {"mprescripts": "mmultiscripts", "mtd": "mtr", "mtr": "mtable"}
 _IGNORED: Final = frozenset({"annotation", "annotation-xml", "maligngroup", "malignmark"})
 _ATTRIBUTE: Final = re.compile("[a-z]+|data-(array|frame|mjx)-[a-z-]+")  # the latter hold TeX's spacing
 _STYLING: Final = frozenset({"background", "class", "fontfamily", "href", "id", "mathbackground", "style"})
 """Attributes that are dropped, because formulas follow the reader's theme."""
+_VARIANT: Final = re.compile(
+    "normal|bold|double-struck|monospace|(bold-)?(italic|fraktur|script|sans-serif)|sans-serif-(bold-)?italic"
+)
 _NOTATIONS: Final = frozenset(
     {"actuarial", "bottom", "box", "circle", "left", "longdiv", "right", "roundedbox", "top"}
     | {"downdiagonalstrike", "horizontalstrike", "updiagonalstrike", "verticalstrike"}
@@ -62,14 +66,9 @@ def normalise_mathml(source: Element, depth: int = 0) -> Element:
     """
     if depth > MAX_DEPTH:
         raise FormulaError
-    kept = {
-        name: value for name, value in source.items() if _ATTRIBUTE.fullmatch(name) and name not in _STYLING
-    }
-    element = Element(_tag(source), kept)
-    if element.tag == "mspace" and source.get("mathbackground"):  # a rule, such as a line to write on
-        element.set("mathbackground", "currentcolor")
+    element = Element(_tag(source), _attributes(source))
     if element.tag in TOKENS and len(source) == 0:
-        return _token(element.tag, source.text or "", kept)
+        return _token(element.tag, source.text or "", element.attrib)
     element.extend(_loose_text(source.text))
     for child in source:
         if _tag(child) not in _IGNORED:
@@ -91,6 +90,16 @@ def split_scripts(element: Element) -> tuple[list[Element], list[Element]]:
 
 def _tag(element: Element) -> str:
     return element.tag.rpartition("}")[2]
+
+
+def _attributes(element: Element) -> dict[str, str]:
+    names = filter(_ATTRIBUTE.fullmatch, element.attrib)
+    kept = {name: element.attrib[name] for name in names if name not in _STYLING}
+    if not _VARIANT.fullmatch(kept.get("mathvariant", "normal")):  # browsers ignore it, but MathJax fails
+        del kept["mathvariant"]
+    if _tag(element) == "mspace" and element.get("mathbackground"):  # a rule, such as a line to write on
+        kept["mathbackground"] = "currentcolor"
+    return kept
 
 
 def _token(tag: str, text: str, attributes: dict[str, str]) -> Element:
@@ -150,6 +159,8 @@ def _check(element: Element) -> None:
     if unknown := set(element.get("notation", "").split()) - _NOTATIONS:
         raise FormulaError(min(unknown))
     if len(element) != _ARITY.get(element.tag, len(element)):
+        raise FormulaError
+    if any(_PARENTS.get(child.tag, element.tag) != element.tag for child in element):
         raise FormulaError
     if element.tag == "mmultiscripts":
         before, after = split_scripts(element)

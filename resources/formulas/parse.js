@@ -68,6 +68,7 @@ const ALIASES = {
   bm: "\\boldsymbol",
   euro: "\\text{€}",
   pounds: "\\text{£}",
+  require: ["", 1], // every supported package is already loaded
 };
 
 function rethrow(_jax, error) {

@@ -3,8 +3,9 @@
     python -m tests.documents.compare_formulas FOLDER [--sheet FILE.png]
 
 FOLDER is an OpenStax repository or an unpacked EPUB. Chromium gets each formula as the book has it, and the
-typesetter gets it through the importer's Markdown and the viewer's parser. Positions are not compared: look
-at the sheet, which has the formulas that differ, those whose widths differ most, and a random sample.
+typesetter gets it through the importer's Markdown and the viewer's parser. The pieces of a stretched sign
+count as added. Positions are not compared: look at the sheet, which has the formulas that differ,
+those whose widths differ most, and a random sample.
 """
 
 import argparse
@@ -81,7 +82,6 @@ def draw(formula: Formula) -> tuple[FormulaImage | None, str]:
     for element in svg.iter():
         if code := element.get("data-c"):
             text += chr(int(code, 16))
-            element.clear()  # the pieces of a stretched sign
         text += element.text or ""
     return image, text
 

@@ -31,10 +31,12 @@ def draw(source: str) -> FormulaImage:
         ("<mi>x</mi><mo>=</mo><mn>3</mn><mo>,</mo><mi>y</mi><mo>=</mo><mn>-2</mn>", "x=3,y=-2"),
         ("<mn>7</mn><mo>-</mo><mn>2</mn>", "7-2"),
         ("<mfenced><mn>1</mn><mn>2</mn></mfenced>", "(1,2)"),
+        ('<mi mathvariant="italics">x</mi>', "x"),
         ("<mrow>12<mi>x</mi></mrow>", "12x"),
         (r"\ce{H2O}", r"\mathrm{H_2O}"),
         (r"\ce{CuSO4*5H2O(s)}", r"\mathrm{CuSO_4\cdot 5\,H_2O(s)}"),
         (r"\pu{9.8 m/s2}", r"9.8\ \mathrm{m/s^2}"),
+        (r"\require{cancel}x", "x"),
         ("50% + x", r"50\% + x"),
         (r"\text{a_b}", r"\text{a\_b}"),
         ("क्षेत्र", r"\text{क्षेत्र}"),
@@ -62,7 +64,7 @@ def test_different_formulas_look_different(sources: list[str]) -> None:
 def test_a_long_arrow_has_no_gap() -> None:
     image = draw(r"\xrightarrow{\hspace{8em}}")
     pixels = np.frombuffer(image.alpha, np.uint8).reshape(image.height, image.width)
-    assert pixels.any(axis=0)[15:-15].all()
+    assert pixels[:, 15:-15].any(axis=0).all()
 
 
 @pytest.mark.parametrize(
@@ -75,6 +77,7 @@ def test_a_long_arrow_has_no_gap() -> None:
         (r"\def\pi{3}", r"\def is not"),
         (r"\DeclareMathOperator{\sin}{cos}", r"\DeclareMathOperator is not"),
         (r"\frac{1}", "cannot be displayed"),
+        ("<mtd><mn>1</mn></mtd>", "cannot be displayed"),
         ("<mstack><mn>1</mn></mstack>", "<mstack> is not"),
         ("<msup><mi>x</mi><mn>2</mn><mn>3</mn></msup>", "cannot be displayed"),
         ("<mo>\uf0ae</mo>", "U+F0AE is not"),

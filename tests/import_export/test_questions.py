@@ -168,7 +168,7 @@ def test_text_that_looks_like_markup_arrives_unchanged(text: str) -> None:
 def test_whatever_is_lost_is_noted() -> None:
     texts = TextImporter(lambda _url: None)
     source = texts.convert(
-        r'\(a<b\) \(\ce{O}\chemfig{O}\left(\frac12\right)\)<img src="a.png"><video></video><i hidden>SECRET</i>'
+        r'\(a<b\) \(\chemfig{O}\left(\frac12\right)\)<img src="a.png"><video></video><i hidden>SECRET</i>'
     )
     assert source.startswith("$a<b$")
     assert "SECRET" not in source

@@ -166,7 +166,8 @@ class _Sanitizer:
     def _formula(self, formula: Formula, element: Any) -> str:
         parent = element.getparent()
         is_display = formula.text.startswith("$$") or element.get("display") == "block"
-        is_alone = len(parent) == 1 and not f"{parent.text or ''}{element.tail or ''}".strip()
+        is_only_child = element.getprevious() is None and element.getnext() is None
+        is_alone = is_only_child and not f"{parent.text or ''}{element.tail or ''}".strip()
         if is_display and is_alone and parent.tag == "p":
             parent.set("align", "center")
         return self._embed(formula)

@@ -180,7 +180,7 @@ def _read_math_layout(element: Any) -> str:
             return f" {_read_scripts(before)}{base}{_read_scripts(after)}"
         case "mfenced", _:
             separator = element.get("separators", ",")[:1]
-            return element.get("open", "(") + separator.join(parts) + element.get("close", ")")
+            return f"{element.get('open', '(')}{separator.join(parts)}{element.get('close', ')')}"
         case "mtable", _:
             return "; ".join(" ".join(map(read_element, row)) for row in element)
         case "mphantom", _:

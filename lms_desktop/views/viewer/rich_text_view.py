@@ -60,6 +60,7 @@ from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML
 
 EXTERNAL_SCHEMES = ("http", "https", "mailto")
 REDRAW_INTERVAL_S = 1.0  # while formulas are being typeset
+MAX_PICTURES = 1_000  # formulas and images; inserting them into one paragraph takes quadratic time
 MAX_SPOKEN_CHARS = 5_000  # the rest is read line by line
 OMISSION_LABELS = {
     "image": N_("Image not shown"),
@@ -190,9 +191,13 @@ class RichTextView(QTextBrowser):
                 if isinstance(embed, Formula | CodeBlock | AttachedImage):
                     yield embed
 
+    def _is_full(self) -> bool:
+        images = [image for image in self._results.values() if isinstance(image, FormulaImage | ImageOutput)]
+        pixels = sum(image.width * image.height for image in images)
+        return len(images) >= MAX_PICTURES or pixels > MAX_EMBED_PIXELS
+
     def _next_pending(self) -> Formula | CodeBlock | AttachedImage | None:
-        images = (image for image in self._results.values() if isinstance(image, FormulaImage | ImageOutput))
-        if sum(image.width * image.height for image in images) > MAX_EMBED_PIXELS:
+        if self._is_full():
             self._results = dict.fromkeys(self._embeds()) | self._results
         return next((embed for embed in self._embeds() if embed not in self._results), None)
 
@@ -277,8 +282,7 @@ class RichTextView(QTextBrowser):
                 document, {name: speak_embed(embed) for name, embed in self._image_sources.items()}
             )
         cursor.endEditBlock()
-        if self._content.is_truncated:
-            self.append(_("Only part of this file is shown."))
+        self._append_notices()
         selection = QTextCursor(document)
         if selected and max(anchor, position) < document.characterCount():
             selection.setPosition(anchor)
@@ -288,6 +292,12 @@ class RichTextView(QTextBrowser):
             document.size()  # finishes the lazy layout, which sets the scroll range
         self.verticalScrollBar().setValue(scroll)
         self.rendered.emit()
+
+    def _append_notices(self) -> None:
+        if self._is_full() or len(self._image_texts) >= MAX_PICTURES:
+            self.append(_("There are too many formulas and images to draw. The rest are shown as text."))
+        if self._content.is_truncated:
+            self.append(_("Only part of this file is shown."))
 
     def _expand(self, markup: Markup) -> str:
         def expand(tag: re.Match[str]) -> str:
@@ -301,7 +311,8 @@ class RichTextView(QTextBrowser):
         return re.sub(r"<embed\s(\d+)>", expand, markup.html)
 
     def _embed_html(self, embed: Embed) -> str:
-        match self._results.get(embed) or embed:
+        result = self._results.get(embed) if len(self._image_texts) < MAX_PICTURES else None
+        match result or embed:
             case FormulaImage() as formula if image := paint_embed(self, formula):
                 return self._image_html(image, embed.text, FORMULA_HTML)
             case ImageOutput() as pixels:

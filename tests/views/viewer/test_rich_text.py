@@ -14,6 +14,7 @@ from lms_desktop.documents.text.markup import read_markdown
 from lms_desktop.views.tutor.exchange_card import create_source_card
 from lms_desktop.views.viewer.generated_text import GeneratedText
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
+from lms_desktop.views.viewer.rich_text_view import MAX_PICTURES
 from lms_desktop.views.widgets.common import ScrollPage
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
@@ -122,8 +123,9 @@ def test_mathml_that_cannot_be_drawn_is_marked(view: GeneratedText, run: Runner)
 
 
 def test_ten_thousand_formulas_are_cut_with_a_notice(view: GeneratedText, run: Runner) -> None:
-    show(view, run, "$x$ " * 10_000)
-    assert view.toPlainText().startswith(IMAGE)
+    show(view, run, ("$x$ " * 20 + "\n\n") * 500)
+    assert view.toPlainText().count(IMAGE) == MAX_PICTURES
+    assert "too many formulas" in view.toPlainText()
     assert view.toPlainText().endswith("Only part of this file is shown.")
 
 
