@@ -26,7 +26,7 @@ def path_in_package(module: Path) -> str:
 
 QT = {"views/", "documents/", "app.py", "demo/launcher/"}
 PYWIN32 = {"system/windows/", "cli/windows_service.py"}
-BROWSER = {"trust/sodium_js.py", "web/browser.py"}
+BROWSER = {"text/mathjax.py", "trust/sodium_js.py", "web/browser.py"}
 MODELS = {"tutor/"}
 ONLY_IMPORTED_BY = {
     "PySide6": QT,
@@ -40,6 +40,7 @@ ONLY_IMPORTED_BY = {
     "onnxruntime": {"tutor/retrieval/bert.py"},  # turns its telemetry off first
     "babel": {"i18n.py"},
     "fsrs": {"client/tutor/mastery.py"},
+    "quickjs": {"text/mathjax.py"},
     "nacl": {"trust/primitives.py"},
     "js": BROWSER,
     "pyodide": BROWSER,

@@ -262,7 +262,7 @@ def _formula(element: Any) -> Span | None:
         case "math":
             tex = element.xpath("string(.//annotation[contains(translate(@encoding, 'TX', 'tx'), 'tex')])")
             if not tex:
-                return Span("mathml", " ".join(_xml(element).replace("\xa0", "&#160;").split()))
+                return Span("mathml", _one_line(_xml(element)))
         case "script" if element.get("type", "").startswith("math/tex"):
             tex = element.text or ""
             is_display = "display" in element.get("type")
@@ -475,6 +475,12 @@ def _encode_url(url: str) -> str:
 
 def _has_text(element: Any) -> bool:
     return bool(element.text_content().strip())
+
+
+def _one_line(mathml: str) -> str:
+    """Collapse XML's white space. Other spaces, such as a thin one before a unit, are part of the formula."""
+    escaped = re.sub(r"[^\S\0-\x9f]", lambda space: f"&#{ord(space[0])};", mathml)
+    return " ".join(escaped.split())
 
 
 def _xml(element: Any) -> str:

@@ -9,6 +9,7 @@ from lms_desktop.documents.preview.content import Formula, FormulaImage
 from lms_desktop.documents.preview.embeds import render_embed
 from lms_desktop.documents.preview.formula_check import MAX_NOTES, formula_notes
 from lms_desktop.documents.text.markup import read_markdown
+from lms_desktop.text.html_to_markdown import html_to_markdown
 from lms_desktop.text.markdown import content_to_html
 from lms_desktop.text.math_speech import speak_mathml, speak_tex
 
@@ -98,6 +99,11 @@ def test_missing_glyphs_and_oversized_formulas_give_no_picture(source: str) -> N
 def test_a_long_list_of_problems_ends_with_a_count() -> None:
     notes = formula_notes(content_to_html(" ".join(rf"$\foo {number}$" for number in range(MAX_NOTES + 2))))
     assert notes[MAX_NOTES:] == ["2 more formulas are shown as text."]
+
+
+def test_an_imported_formula_keeps_the_thin_space_between_two_numbers() -> None:
+    html = "<math><mn>1</mn><mtext>\u2009</mtext><mn>2</mn></math>"
+    assert "<mtext>&#8201;</mtext>" in html_to_markdown(html).markdown
 
 
 def test_chemistry_is_spoken() -> None:
