@@ -119,6 +119,11 @@ def test_an_epub_without_contents_follows_its_spine(read: Read) -> None:
     assert "declares no licence" in model.items[-1].text
 
 
+def test_an_epub_that_lost_its_container_is_still_a_book(read: Read) -> None:
+    files = {name: data for name, data in epub_book({"a": "Text"}).items() if name.startswith("book/")}
+    assert [page.text for page in pages(read(files))] == ["Text"]
+
+
 def nav_point(name: str, inner: str = "") -> str:
     return f'<navPoint><navLabel>{name}</navLabel><content src="all.xhtml#{name}"/>{inner}</navPoint>'
 
@@ -145,6 +150,19 @@ def test_a_book_in_one_file_is_divided_by_its_contents(read: Read, contents: dic
     assert outline(model).startswith("A, A, B, C, C, About")
     link = f"[On](item:{pages(model)[2].plan_id})"
     assert [page.text for page in pages(model)] == [link, "two\n\nthree", "four\n\nfive"]
+
+
+def test_a_heading_without_text_is_kept(read: Read) -> None:
+    documents = {"all": '<h2 id="A">A</h2>one<h3 id="B">B</h3><h2 id="C">C</h2>two'}
+    model = read(epub_book(documents, nav=nav_item("A", nav_item("B")) + nav_item("C")))
+    assert [page.title for page in pages(model)] == ["A", "B", "C"]
+
+
+def test_introductions_are_told_apart_by_their_chapter(read: Read) -> None:
+    files = openstax_book({"Start": "Text"})
+    member = "modules/Start/index.cnxml"
+    files[member] = str(files[member]).replace("<document", '<document class="introduction"')
+    assert pages(read(files))[0].title == "1.0 Start"
 
 
 def test_one_file_without_contents_is_divided_by_its_headings(read: Read) -> None:

@@ -48,6 +48,7 @@ _MARKERS: Final = (
     (OPENSTAX_BOOKS, b"", OPENSTAX),
     ("mimetype", rb"application/epub\+zip", EPUB),
     (EPUB_CONTAINER, b"oebps-package", EPUB),
+    ("*.opf", b"itemref", EPUB),
     ("mimetype", rb"application/vnd\.(oasis|sun)\.", KnownFormat("OpenDocument", _USE_FILE)),
     ("[Content_Types].xml", b"", KnownFormat("Microsoft Office", _USE_FILE)),
     ("_rels/.rels", b"", KnownFormat("Microsoft Office", _USE_FILE)),

@@ -11,6 +11,7 @@ from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import list_documents
 from lms_desktop.client.import_export.exporter import export_course
+from lms_desktop.client.tutor.tutor import get_tutor_state
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.text.markdown import item_url
@@ -19,6 +20,7 @@ from lms_desktop.views.screen.page import Route
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from tests.support.books import LICENCE, openstax_book
 from tests.support.course_exports import pack, read_source
+from tests.support.polling import eventually
 from tests.support.templates import Template, Templates
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -95,15 +97,15 @@ def test_a_student_reads_three_chapters_and_asks_the_tutor(
     mia.window.shell.navigate(item_route(plan, items["3.1 Heat"]))
     wait_for_page(mia, "Heat flows")
 
+    async def has_read_the_book() -> bool:
+        state = await get_tutor_state(session, course=course)
+        return state.state == "ready" and state.total >= len(documents)
+
+    mia.run(eventually(has_read_the_book, timeout_s=SEED_TIMEOUT_S), timeout_s=None)
     mia.window.shell.navigate(Route("course", course))
     mia.press("course.ask")
     page = mia.page
-
-    def has_read_the_book() -> bool:
-        state = page._state
-        return state is not None and state.state == "ready" and state.total >= len(documents)
-
-    mia.run.until(has_read_the_book, timeout_s=SEED_TIMEOUT_S)
+    mia.wait_for_text("Tutor on A")
     page.composer.setPlainText("What is friction?")
     mia.press("ask.send", settle=False)
     mia.wait_for_text("Related to this course")

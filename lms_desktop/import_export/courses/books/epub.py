@@ -230,8 +230,10 @@ class _EpubReader:
                 titles = [entry.title for entry in entries if entry.depth <= _PAGE][::-1]
                 titles += [entry.title for entry in entries]
                 page.title = next(filter(None, titles), "") or _own_title(page)
-                _remove_repeated_title(page)
                 chapter_titles = [entry.title for entry in entries if entry.depth == _CHAPTER]
+                is_only_a_title = text_of(page.body).casefold() == page.title.casefold()
+                if page.title in chapter_titles or not is_only_a_title:  # An empty page is left out.
+                    _remove_repeated_title(page)
                 if chapter_titles or not chapters:
                     title = chapter_titles[-1] if chapter_titles else ""
                     chapters.append(BookChapter(title or page.title, []))

@@ -104,8 +104,8 @@ class _CollectionReader:
         self._chapter_count += 1
         number = str(self._chapter_count)
         pages = [self._read_module(module) for module in element.iterfind("content/module")]
-        numbered = [page for page in pages if "introduction" not in _module_classes(page)]
-        for position, page in enumerate(numbered, 1):
+        first = 0 if "introduction" in _module_classes(pages[0]) else 1
+        for position, page in enumerate(pages, first):
             page.title = f"{number}.{position} {page.title}"
         title = text_of(child(element, "title"))
         self._add_chapter(BookChapter(f"{number} {title}", pages, part_title), number)
