@@ -19,10 +19,8 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.courses.cartridge_writer import QUESTIONS_FILE, CartridgeWriter
 from lms_desktop.import_export.courses.model import MODEL_FILE, CourseItem, CourseModel, CourseQuestion, Kind
-from lms_desktop.import_export.courses.package import Package
-from lms_desktop.import_export.courses.reader import read_course
 from lms_desktop.school.quizzes.bank import QuizDraft
-from tests.support.course_exports import pack
+from tests.support.course_exports import pack, read_source
 from tests.support.quiz_items import GUIDED, HINT_IMAGE, ITEMS, answers
 
 QUIZ_FILE = "items/1.xml"
@@ -62,7 +60,7 @@ class Export:
         return keys
 
     def read(self, folder: Path) -> CourseModel:
-        return read_course(Package(pack(folder / "course", self.files), folder))
+        return read_source(pack(folder / "course", self.files), folder).model
 
     def read_question(self, folder: Path) -> QuizItem:
         (question,) = self.read(folder).questions
