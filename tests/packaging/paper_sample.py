@@ -1,16 +1,18 @@
 """Prints a test and reads its scan with a frozen program."""
 
+import io
 import json
 import random
 from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
+from pypdf import PdfReader
 
 from lms_desktop.assessment.paper.layout import PrintLayout
 from tests.support.paper import Mark, scan, scanner_pdf, write_copies
 
-QUESTION = r"Which is equal to \\(x^2\\)? {=a ~b ~c}"
+QUESTION = r"Which is equal to \\(\\sqrt\{\\frac\{x^2\}\{\\ce\{H2O\}\}\}\\)? {=a ~b ~c}"
 
 
 def assert_prints_and_reads(
@@ -29,6 +31,9 @@ def assert_prints_and_reads(
 
     layout = msgspec.json.decode((printed / "layout.json").read_bytes(), type=PrintLayout)
     copies = (printed / "copies.pdf").read_bytes()
+    text = PdfReader(io.BytesIO(copies)).pages[0].extract_text()
+    assert "equal" in text
+    assert "H2O" not in text, "the formula was printed as its source"
     (page,) = write_copies(copies, layout, seed=1, choose=lambda _code, _group: [1], habit=Mark.FILLED)
     scans.write_bytes(scanner_pdf([scan(page.image.rotate(180), random.Random(1))]))
 
