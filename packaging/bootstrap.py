@@ -403,6 +403,7 @@ def demo_extras(arguments: list[str]) -> frozenset[str]:
 def demo(arguments: list[str]) -> int:
     set_up(demo_extras(arguments))
     run("python", str(ROOT / "packaging" / "strings.py"), "--compile")
+    run("python", str(ROOT / "packaging" / "mathjax.py"))
     return run(*PROGRAM, "demo", "--download-encoder", "--constraints", str(CONSTRAINTS), *arguments)
 
 

@@ -215,10 +215,11 @@ def environment(build: Path) -> dict[str, str]:
 
 
 def _compile(build: Path) -> None:
-    """Compile the modules, and the message catalogues, which the web page needs."""
+    """Compile the modules, and provide the message catalogues and MathJax, which the web page needs."""
     for arguments in (
         ("-m", "compileall", "-q", "lms_desktop", "tests"),
         ("packaging/strings.py", "--compile"),
+        ("packaging/mathjax.py",),  # absent from 0.1.0
     ):
         subprocess.run((sys.executable, *arguments), cwd=build, env=environment(build), check=False)
 

@@ -44,8 +44,8 @@ _VISIBLE_TEXT = """sources => sources.map(source => {
   }
   return [text, document.body.firstChild.offsetWidth];
 })"""
-# Other code points for the same sign, such as an accent's combining form.
-_SAME_SIGN = str.maketrans("ˆ-'’\u20d7\u0302\u0303\u0304\u0305―‾*〈〉", "^−′′→^~____∗⟨⟩")
+# Other code points for the same sign, such as an accent's combining form or the top of a tall bracket.
+_SAME_SIGN = str.maketrans("⎛⎞⎡⎤⎧⎫ˆ-'’\u20d7\u0302\u0303\u0304\u0305―‾*〈〉", "()[]{}^−′′→^~____∗⟨⟩")
 
 
 class Comparison(NamedTuple):

@@ -76,6 +76,7 @@ def project(tmp_path: Path) -> Path:
         "lms_desktop/__init__.py": "",
         "lms_desktop/__main__.py": MAIN,
         "lms_desktop/system/qt_libraries.py": "def missing_packages(): return []",
+        "packaging/mathjax.py": "",
         "packaging/strings.py": "",
     }.items():
         file = folder / name
