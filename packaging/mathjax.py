@@ -14,12 +14,15 @@ _TEX_PACKAGES = (
     "cancel",
     "color",
     "configmacros",
+    "extpfeil",
     "gensymb",
     "mathtools",
     "mhchem",
     "textmacros",
     "textcomp",
+    "unicode",
     "upgreek",
+    "verb",
 )
 _PARSER = (
     "core.js",

@@ -16,7 +16,7 @@ from lms_desktop.text.mathml import FormulaError, parse_mathml
 
 PARSER_SCRIPTS: Final = ("mathjax/input.js", "formulas/parse.js")
 _MAX_MEMORY_BYTES: Final = 200 << 20
-_ESCAPE_OR_LAST_LINE_PERCENT: Final = re.compile(r"\\.|%(?!.*\n)")
+_ESCAPE_OR_LAST_LINE_PERCENT: Final = re.compile(r"\\verb(.).*?\1|\\.|%(?!.*\n)")
 
 
 def parse_tex(formula: str) -> Element:

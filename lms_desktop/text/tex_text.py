@@ -31,7 +31,7 @@ def format_script(mark: str, text: str) -> str:
     return "".join(letters[letter] for letter in text) if set(text) <= set(letters) else mark + _group(text)
 
 
-@lru_cache(maxsize=1024)
+@lru_cache(maxsize=50_000)  # Every search converts all formulas of the user's courses.
 def _convert(tex: str) -> str:
     try:
         text = _linearise(parse_tex(tex))

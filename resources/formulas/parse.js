@@ -42,7 +42,7 @@ texModules.Configuration.Configuration.create("literal", {
 const REJECTED = [
   "DeclareMathOperator", "DeclarePairedDelimiter", "DeclarePairedDelimiterX", "DeclarePairedDelimiterXPP",
   "DeclarePairedDelimiters", "DeclarePairedDelimitersX", "DeclarePairedDelimitersXPP", "definecolor", "mathtoolsset",
-  "newcolumntype", "newtagform", "renewtagform", "usetagform", "ref", "eqref", "refeq",
+  "newcolumntype", "newtagform", "renewtagform", "usetagform", "ref", "eqref", "refeq", "Newextarrow",
 ];
 new texModules.TokenMap.CommandMap("rejected", Object.fromEntries(REJECTED.map((name) => [name, rejectCommand])));
 texModules.Configuration.Configuration.create("strict", {
@@ -61,14 +61,40 @@ const CHEMISTRY = {
   longLeftrightharpoons: arrow("⥃"),
   tripledash: "{\\kern.05em\\raise.13em{\\tiny\\text{-}\\kern.15em\\text{-}\\kern.15em\\text{-}}\\kern.05em}",
 };
+// Names of functions outside English-speaking countries, as in babel and KaTeX. \ch is left out: it also
+// starts a chemical formula in chemformula.
+const FUNCTIONS = [
+  "arccot", "arccsc", "arcctg", "arcsec", "arcsen", "arctg", "cosec", "cotg", "ctg", "cth", "sen", "sh", "tg", "th",
+];
+// Symbols of school mathematics and science from unicode-math, wasysym and txfonts.
+const SYMBOLS = {
+  Angstrom: "\\text{Å}", cent: "¢", corresponds: "≙", diameter: "⌀", eqdef: "≝", equilibrium: "⇌", female: "♀",
+  increment: "∆", lightning: "↯", llbracket: "⟦", male: "♂", mapsfrom: "↤", measuredrightangle: "⊾", minus: "−",
+  napprox: "≉", nequiv: "≢", nin: "∉", notni: "∌", nsimeq: "≄", nsubset: "⊄", nsupset: "⊅", parallelogram: "▱",
+  percent: "\\%", plus: "+", QED: "∎", questeq: "≟", rightangle: "∟", rrbracket: "⟧", slash: "/", sterling: "£",
+  wedgeq: "≙",
+};
 // Commands of LaTeX, Wikipedia and KaTeX that MathJax lacks.
 const ALIASES = {
   ...Object.fromEntries([..."CNQRZ"].map((letter) => [letter, `\\mathbb{${letter}}`])),
+  ...Object.fromEntries(FUNCTIONS.map((name) => [name, `\\operatorname{${name}}`])),
   AA: "\\text{Å}",
+  argmax: "\\operatorname*{arg\\,max}",
+  argmin: "\\operatorname*{arg\\,min}",
   bm: "\\boldsymbol",
+  bold: "\\mathbf",
+  emph: "\\textit",
   euro: "\\text{€}",
+  mathds: "\\mathbb",
+  medspace: "\\:",
+  overbar: "\\overline",
   pounds: "\\text{£}",
   require: ["", 1], // every supported package is already loaded
+  sout: "\\enclose{horizontalstrike}",
+  textmd: "\\text",
+  thickspace: "\\;",
+  underbar: "\\underline",
+  wideparen: "\\overparen",
 };
 
 function rethrow(_jax, error) {
@@ -78,10 +104,10 @@ function rethrow(_jax, error) {
 const tex = new MathJax._.input.tex_ts.TeX({
   packages: [
     "base", "ams", "boldsymbol", "braket", "cancel", "color", "configmacros", "enclose", "gensymb", "mathtools",
-    "mhchem", "textmacros", "textcomp", "upgreek", "strict",
+    "mhchem", "textmacros", "textcomp", "unicode", "upgreek", "verb", "extpfeil", "strict",
   ],
   textmacros: { packages: ["text-base", "textcomp", "literal"] },
-  macros: { ...CHEMISTRY, ...ALIASES },
+  macros: { ...CHEMISTRY, ...SYMBOLS, ...ALIASES },
   maxBuffer: 50000, // mhchem writes about 20 characters for each one that it reads
   formatError: rethrow,
 });

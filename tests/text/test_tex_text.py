@@ -1,5 +1,8 @@
 """Lists show formulas as readable text."""
 
+from unittest.mock import patch
+from xml.etree.ElementTree import Element
+
 import pytest
 
 from lms_desktop.assessment.items import QuizItem
@@ -31,3 +34,12 @@ def test_question_titles_have_no_tex(source: str, shown: str) -> None:
 
 def test_invalid_formula_keeps_its_symbols() -> None:
     assert replace_tex("$x^$ m") == "x^ m"
+
+
+def test_a_books_formulas_are_parsed_once_for_all_searches() -> None:
+    text = " ".join(f"$unique{number}$" for number in range(10_000))
+    with patch("lms_desktop.text.tex_text.parse_tex", return_value=Element("math")) as parse:
+        replace_tex(text)
+        parse.reset_mock()
+        replace_tex(text)
+    assert parse.call_count == 0
