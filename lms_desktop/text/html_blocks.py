@@ -155,7 +155,7 @@ class HtmlReader:
             case "td" | "th":
                 return [self._cell(element, css, nodes)]
             case "li":
-                return [Block(tag, _blocks(nodes))]
+                return [Block(tag, _blocks(nodes), attributes=(("value", element.get("value", "")),))]
             case "blockquote" if quoted := _blocks(nodes):
                 return [Block(tag, quoted)]
             case "h1" | "h2" | "h3" | "h4" | "h5" | "h6":
@@ -404,18 +404,46 @@ def _list(element: Any, css: Css, children: Iterable[Block]) -> list[Block]:
         if child.tag == "li":
             items += [child] if child.children or element.tag == "ol" else []
         elif items:  # editors put a sublist beside its item instead of inside it
-            items[-1] = Block("li", (*items[-1].children, child))
+            items[-1] = items[-1]._replace(children=(*items[-1].children, child))
         else:
             before.append(child)
-    attributes: tuple[tuple[str, str], ...] = ()
     if element.tag == "ol":
-        attributes = _counts(element, "start")
-        kind = element.get("type")
-        style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
-        if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
-            kind = ("iI" if numbering[2] == "roman" else "aA")[numbering[1] == "upper"]
-        attributes += (("type", kind),) if kind in ("a", "A", "i", "I") else ()
-    return [*before, Block(element.tag, tuple(items), attributes=attributes)] if items else before
+        return [*before, *_numbered_lists(element, css, items)]
+    bullets = tuple(Block("li", item.children) for item in items)
+    return [*before, Block("ul", bullets)] if bullets else before
+
+
+def _numbered_lists(element: Any, css: Css, items: list[Block]) -> Iterable[Block]:
+    """Markdown's lists count up by one, so a new list starts wherever the numbers do not."""
+    kind = element.get("type")
+    style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
+    if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
+        kind = ("iI" if numbering[2] == "roman" else "aA")[numbering[1] == "upper"]
+    for start, run in _consecutive_items(element, items):
+        attributes = [("start", str(start))] if start != 1 else []
+        if kind in ("a", "A", "i", "I"):
+            attributes.append(("type", kind))
+        yield Block("ol", tuple(run), attributes=tuple(attributes))
+
+
+def _consecutive_items(element: Any, items: list[Block]) -> list[tuple[int, list[Block]]]:
+    """Return each run of consecutively numbered items, with its first number."""
+    is_reversed = "reversed" in element.attrib
+    number = _number(element.get("start", ""), len(items) if is_reversed else 1)
+    runs: list[tuple[int, list[Block]]] = []
+    following = None
+    for item in items:
+        number = _number(dict(item.attributes)["value"], number)
+        if number != following:
+            runs.append((number, []))
+        runs[-1][1].append(Block("li", item.children))
+        following = number + 1
+        number = number - 1 if is_reversed else following
+    return runs
+
+
+def _number(text: str, default: int) -> int:
+    return int(text) if re.fullmatch("[0-9]{1,9}", text.strip()) else default
 
 
 def _table(element: Any, children: tuple[Block, ...]) -> Iterable[Block]:

@@ -1,5 +1,6 @@
 """Pasted and imported HTML keeps its meaning, or the loss is noted."""
 
+import re
 from html import escape
 
 import lxml.html
@@ -118,3 +119,17 @@ def test_every_character_is_displayed_and_no_other(html: str) -> None:
         return sorted("".join(lxml.html.document_fromstring(f"<body>{source}").text_content().split()))
 
     assert characters(content_to_html(html_to_markdown(html).markdown)) == characters(html)
+
+
+@pytest.mark.parametrize(
+    ("html", "starts"),
+    [
+        ('<ol><li value="5">a<li value="6">b<li>c</ol>', ["5"]),
+        ('<ol start="3"><li>a<li value="7">b<ul><li value="2">c</ul><li>d</ol>', ["3", "7"]),
+        ("<ol reversed><li>a<li>b<li>c</ol>", ["3", "2", ""]),
+    ],
+)
+def test_list_items_keep_their_own_numbers(html: str, starts: list[str]) -> None:
+    shown = content_to_html(html_to_markdown(html).markdown)
+    assert re.findall(r'<ol(?: start="(\d+)")?', shown) == starts
+    assert "value" not in shown
