@@ -165,3 +165,9 @@ def test_a_quiz_without_usable_questions_is_reported(items: tuple[QuizItem, ...]
     export = Export(*items)
     assert QUIZ_FILE not in export.files
     assert "Only LMS Desktop" in export.notes
+
+
+def test_a_questions_link_to_a_page_is_reported() -> None:
+    export = Export(replace(ITEMS["single_choice"], text="Read [the page](item:5)."))
+    assert "links to other items" in export.notes
+    assert b"item:5" not in export.files[QUIZ_FILE]

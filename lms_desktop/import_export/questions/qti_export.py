@@ -21,6 +21,7 @@ from lms_desktop.i18n import _
 from lms_desktop.import_export.questions.cartridge_profile import Profile, ProfileQuestion, reduce_question
 from lms_desktop.import_export.questions.html_text import MATH_SPAN, with_mathjax_delimiters
 from lms_desktop.import_export.questions.xml_tree import Element, xml_characters
+from lms_desktop.text.markdown import ITEM_URL
 
 _NAMESPACE: Final = "http://www.imsglobal.org/xsd/ims_qtiasiv1p2"
 _QTI: Final = ElementMaker(namespace=_NAMESPACE, nsmap={None: _NAMESPACE})
@@ -136,6 +137,9 @@ class QtiExport:
         """Store the images of a text, and return it with their URLs."""
         for image in used_images(item.images, [html]):
             html = html.replace(f'"{image.name}"', f'"{self._store_image(image)}"')
+        html, links = re.subn(f' href="{ITEM_URL.pattern}"', "", html)
+        if links:
+            self.lost.append(_("links to other items"))
         return with_mathjax_delimiters(html)
 
 
