@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import timedelta
-from itertools import groupby
+from itertools import groupby, takewhile
 from pathlib import Path
 from statistics import mode
 from typing import Final
@@ -246,10 +246,21 @@ class CourseImport:
             placed = known.union(order)
             order = [plan_id for plan_id in self._outline if plan_id in placed]
         runs = [list(run) for _is_known, run in groupby(order, known.__contains__)]
+        sections = _sections(self._model)
         for index, run in enumerate(runs, 1):
-            if run[0] not in known:
-                before = runs[index][0] if index < len(runs) else None
-                await self._commit(await move(self._session, course=self._course, items=run, before=before))
+            if run[0] in known:
+                continue
+            before = runs[index][0] if index < len(runs) else None
+            # Staff may have moved `before`. Solutions that followed it could be published with a chapter.
+            additions = list(takewhile(lambda plan_id: sections.get(plan_id) in known, run))
+            if additions:
+                await self._move(additions, sections[run[0]], before)
+            if rest := run[len(additions) :]:
+                await self._move(rest, None, before)
+
+    async def _move(self, items: list[int], section: int | None, before: int | None) -> None:
+        sent = await move(self._session, course=self._course, items=items, section=section, before=before)
+        await self._commit(sent)
 
     def _new_questions(self) -> dict[int, QuizItem]:
         return {
@@ -394,6 +405,17 @@ class CourseImport:
                 rule = replace(rule, category=names.index(category.name) if category.name in names else 0)
             scheme = scheme.with_rule(replace(rule, item=ids[rule.item]))
         return scheme
+
+
+def _sections(model: CourseModel) -> dict[int, int | None]:
+    """Return the plan ID of each item's section, by the item's. A section has its own."""
+    sections = {}
+    section = None
+    for item in model.items:
+        if item.kind is Kind.SECTION:
+            section = item.plan_id
+        sections[item.plan_id] = section
+    return sections
 
 
 def _settings(scheme: GradingScheme) -> GradingScheme:

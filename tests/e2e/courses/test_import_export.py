@@ -3,6 +3,7 @@
 import asyncio
 import tempfile
 import zipfile
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
@@ -14,13 +15,14 @@ from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.drafts import list_drafts
 from lms_desktop.client.courses.images import read_image
+from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
-from lms_desktop.client.import_export.reading import CheckedCourse, read_course
+from lms_desktop.client.import_export.reading import CheckedCourse, choose_matching, read_course
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
@@ -35,6 +37,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.text.markdown import IMAGE_URL
 from tests.e2e.lab import COURSE, Classroom, sign_in
+from tests.support.books import openstax_book
 from tests.support.course_exports import (
     DUE_S,
     MoodleBackup,
@@ -362,5 +365,31 @@ def test_an_unreadable_bank_is_not_taken_for_an_empty_one(classroom: Classroom, 
         )
         with pytest.raises(CannotDecryptError):
             await CourseImport(omar, course, await read(mbz)).run(ImportOptions())
+
+    asyncio.run(scenario())
+
+
+def test_later_solutions_join_their_section_in_a_rearranged_course(
+    classroom: Classroom, tmp_path: Path
+) -> None:
+    omar = classroom.instructor
+    book = pack(tmp_path / "book.zip", openstax_book())
+
+    async def import_chapters(course: int, *searches: str) -> None:
+        scratch = Path(tempfile.mkdtemp(dir=tmp_path))
+        source = await read_course(book, scratch, choose=partial(choose_matching, searches=searches))
+        await CourseImport(omar, course, source).run(ImportOptions())
+
+    async def scenario() -> None:
+        course = (await create_course(omar, COURSE)).record_id
+        await import_chapters(course, "motion", "heat")
+        ids = {item.title: item.plan_id for item in (await load_plan(omar, course)).items}
+        await move(omar, course=course, items=[ids["About “Physics”"]], before=ids["3 Heat"])
+        await import_chapters(course, "forces")
+        assert (await titles(omar, course))[-3:] == [
+            "Solutions and teaching notes",
+            "1.1 Motion: solutions and teaching notes",
+            "2.1 Forces: solutions and teaching notes",
+        ]
 
     asyncio.run(scenario())
