@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.import_export.courses.model import CourseFileError, CourseItem, CourseModel, Kind
+from lms_desktop.school.limits import MAX_PAGE_LENGTH
 from lms_desktop.text.markdown import content_to_html
 from tests.import_export.test_courses import Read, find, outline
 from tests.support.books import FORMULA, LICENCE, epub_book, openstax_book
-from tests.support.course_exports import pack, read_source
+from tests.support.course_exports import Files, pack, read_source
 
 MATHML = FORMULA.replace("m:", "")
 
@@ -175,6 +176,8 @@ def test_one_file_without_contents_is_divided_by_its_headings(read: Read) -> Non
         (f"<p>caf&eacute; &lt; {FORMULA}</p>", f"café < {MATHML}"),
         ('H<span class="low">2</span>O', "H<sub>2</sub>O"),
         ("<p>Not<br>XML & fine", "Not\nXML & fine"),
+        ("<p>Form\ffeed<br>\x01</p>", "Form feed"),
+        ("<pre><![CDATA[a &lt; b]]></pre>", "a &lt; b"),
         ("<script/><p>After</p>", "After"),
         ('<img src="a%20cart.png" alt="Cart"/>', "![Cart](image:"),
         ('<svg><title>Cover</title><image href="a%20cart.png"/></svg>', "![Cover](image:"),
@@ -265,6 +268,71 @@ def test_a_truncated_epub_gives_what_it_has(tmp_path: Path) -> None:
     book.write_bytes(data[: data.index(b"book/a.opf")])
     with pytest.raises(CourseFileError, match="Download it again"):
         read_source(book, tmp_path)
+
+
+def test_an_epub_cut_before_its_list_of_chapters_gives_its_pages_as_drafts(tmp_path: Path) -> None:
+    files = epub_book({"c10": "Ten", "c2": 'Two<p epub:type="answer">KEY</p>'})
+    files["book/a.opf"] = files.pop("book/a.opf")
+    book = pack(tmp_path / "a.epub", files)
+    data = book.read_bytes()
+    book.write_bytes(data[: data.index(b"book/a.opf", data.index(b"book/c2.xhtml"))])
+    course = read_source(book, tmp_path)
+    assert [page.text for page in pages(course.model)][:2] == ["Two", "Ten"]
+    assert all(item.draft_reason for item in course.model.items)
+    assert "out of order" in " ".join(course.model.notes)
+    assert "declares no licence" not in course.licence
+
+
+def test_the_pages_of_a_truncated_book_do_not_stand_in_for_complete_ones(tmp_path: Path) -> None:
+    book = pack(tmp_path / "a.epub", epub_book({"a": "One", "b": "Two"}))
+    complete = read_source(book, tmp_path).outline
+    book.write_bytes(book.read_bytes()[:-30])
+    assert set(read_source(book, tmp_path).outline).isdisjoint(complete)
+
+
+def test_a_damaged_container_is_not_needed(read: Read) -> None:
+    model = read({**epub_book({"a": "Text"}), "META-INF/container.xml": "<cont"})
+    assert pages(model)[0].text == "Text"
+
+
+@pytest.mark.parametrize(
+    "files",
+    [
+        epub_book({"a": '<h1>Capital: <span epub:type="answer">KEY</span></h1>Text'}),
+        epub_book({"a": '<h2>A</h2>One<div epub:type="answer"><h2>KEY</h2></div>Two<h2>B</h2>Three'}),
+        openstax_book(
+            {
+                "A": '<note id="n"><title>T <span class="os-teacher">KEY</span></title></note>'
+                '<link target-id="n"/>'
+            }
+        ),
+        openstax_book(
+            {"A": '<note id="n" class="os-teacher"><title>KEY</title></note><link target-id="n"/>'}
+        ),
+        openstax_book({"A": '<solution id="n"><title>KEY</title></solution><link target-id="n"/>'}),
+    ],
+)
+def test_titles_and_links_do_not_quote_what_is_for_staff(read: Read, files: Files) -> None:
+    model = read(files)
+    assert not any("KEY" in item.title + item.text for item in model.items if not item.draft_reason)
+    assert "KEY" in text(model, drafts=True)
+
+
+@pytest.mark.parametrize(
+    ("body", "shown"),
+    [
+        ('<p>2 + <span epub:type="answer">3</span> = 5</p>', "2 + […] = 5"),
+        ('<table><tr><td epub:type="answer" colspan="2">1</td><td>2</td></tr></table>', '"2">[…]</td><td>2'),
+        ('<ol><li epub:type="answer">a</li><li>b</li></ol>', "1. […]\n2. b"),
+    ],
+)
+def test_what_follows_an_answer_keeps_its_place(read: Read, body: str, shown: str) -> None:
+    assert shown in pages(read(epub_book({"a": body})))[0].text
+
+
+def test_a_divided_page_has_room_for_the_instructors_additions(read: Read) -> None:
+    model = read(epub_book({"a": f"<p>{'word ' * 50}</p>" * 250}))
+    assert all(len(page.text) < MAX_PAGE_LENGTH - 4_000 for page in pages(model))
 
 
 @pytest.mark.integration

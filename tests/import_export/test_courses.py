@@ -374,6 +374,24 @@ def test_a_folder_becomes_sections(read: Read) -> None:
     assert f"item:{find(model, 'syllabus').plan_id}" in find(model, "intro").text
 
 
+def test_a_link_publishes_no_image_of_a_folder(tmp_path: Path) -> None:
+    files: Files = {
+        "Lesson.md": "[One](key.png) [Two](old/hidden.png)",
+        "Answers.md": "![](key.png)",
+        "key.png": png(),
+        "old/moodle_backup.xml": "",
+        "old/hidden.png": png(),
+    }
+    model = read_source(pack(tmp_path / "course", files), tmp_path, "lesson").model
+    assert [item.title for item in model.items if not item.draft_reason] == ["Lesson"]
+
+
+@pytest.mark.parametrize("tag", ["<IMG SRC='a&b.png'>", '<img\nsrc="a&amp;b.png">'])
+def test_an_image_that_a_page_shows_is_not_listed_as_a_draft(tmp_path: Path, tag: str) -> None:
+    folder = pack(tmp_path / "course", {"Lesson.html": tag, "a&b.png": png()})
+    assert outline(read_source(folder, tmp_path, "lesson").model) == "Lesson"
+
+
 def test_only_the_selected_files_of_a_folder_are_published(tmp_path: Path) -> None:
     names = ("Gabarito.md", "Acids/Lab/Solutions.md", "Acids/Soluciones.md", "Bases/Notes.md")
     model = read_source(pack(tmp_path / "course", dict.fromkeys(names, "x = 4")), tmp_path, "solutions").model

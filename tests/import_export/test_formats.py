@@ -48,3 +48,10 @@ def test_a_common_file_name_alone_is_no_format(tmp_path: Path) -> None:
     folder = pack(tmp_path / "a", {"course.xml": "<course/>", "exercise.json": "[]"})
     assert not is_export(folder)
     assert len(read_source(folder, tmp_path).model.items) == 2
+
+
+def test_a_stray_marker_is_named_so_that_the_folder_can_be_imported(tmp_path: Path) -> None:
+    with pytest.raises(CourseFileError, match=r"geogebra\.xml"):
+        read_source(pack(tmp_path / "a", {"geogebra.xml": "", "Notes.md": "Text"}), tmp_path)
+    folder = pack(tmp_path / "b", {"Unit/collection.anki2": "", "Notes.md": "Text"})
+    assert "collection.anki2" in read_source(folder, tmp_path).model.notes[0]

@@ -262,7 +262,9 @@ class _ModelBuilder:
             item = replace(item, kind=Kind.PAGE)
             entry.notes.append(_("It is too long for an announcement and becomes a page."))
         max_bytes = (
-            limits.MAX_PAGE_LENGTH if item.kind in _MATERIALS and not entry.files else limits.MAX_TEXT_LENGTH
+            self._source.max_page_bytes
+            if item.kind in _MATERIALS and not entry.files
+            else limits.MAX_TEXT_LENGTH
         )
         texts = split_markdown(entry.text, max_bytes - 100)
         groups = batched(

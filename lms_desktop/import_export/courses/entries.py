@@ -32,7 +32,12 @@ from lms_desktop.school.courses.assignments import (
     TopicMode,
 )
 from lms_desktop.school.deadlines import NO_DUE_DATE, dates_are_ordered
-from lms_desktop.school.limits import DEFAULT_SUBMISSION_BYTES, MAX_FILE_PATTERNS, MAX_SUBMISSION_BYTES
+from lms_desktop.school.limits import (
+    DEFAULT_SUBMISSION_BYTES,
+    MAX_FILE_PATTERNS,
+    MAX_PAGE_LENGTH,
+    MAX_SUBMISSION_BYTES,
+)
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.wire import WireError, decode, encode
 
@@ -237,6 +242,7 @@ class SourceCourse:
         files: Those that no entry attaches or embeds become items of their own.
         scheme: Without categories and rules.
         categories: By `SourceItem.category`.
+        max_page_bytes: Longer pages are divided.
     """
 
     title: str
@@ -249,6 +255,7 @@ class SourceCourse:
     scheme: GradingScheme = field(default_factory=GradingScheme)
     categories: dict[str, GradeCategory] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
+    max_page_bytes: int = MAX_PAGE_LENGTH
 
     def reporter(self, subject: str) -> Callable[[str], None]:
         """Return a function that records a problem with a part of the course that is not an item."""

@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from lms_desktop.documents.text.markup import parse_html
 from lms_desktop.file_types import FileType, file_extension, file_type
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.builder import build_model, require_item_limit
@@ -22,7 +23,7 @@ from lms_desktop.import_export.courses.model import (
     about,
 )
 from lms_desktop.import_export.courses.package import Package
-from lms_desktop.import_export.courses.parsing import QUESTION_XML, read_text, url_path
+from lms_desktop.import_export.courses.parsing import QUESTION_XML, natural_order, read_text, url_path
 from lms_desktop.import_export.questions.reader import read_questions
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.text.subtitles import belongs_to, is_subtitle
@@ -72,7 +73,7 @@ def _read_entries(package: Package, course: SourceCourse) -> dict[str, SourceIte
     formats = find_formats(package.paths)
     exports = tuple(formats)
     course.notes += [about(folder, str(known.refusal())) for folder, known in formats.items()]
-    for name in sorted((*package.paths, *package.rejected), key=_natural_order):
+    for name in sorted((*package.paths, *package.rejected), key=natural_order):
         if name.startswith(exports):  # with its hidden items and students' work
             continue
         title = basename(name).rpartition(".")[0].replace("_", " ") or basename(name)
@@ -96,7 +97,7 @@ def _remove_dependent_files(entries: dict[str, SourceItem], course: SourceCourse
         for file in entry.files[1:]:
             entries.pop(file.member, None)
         for html, resolve in entry.html:
-            for image in map(resolve, re.findall(r'<img[^>]* src="([^"]*)"', html)):
+            for image in map(resolve, parse_html(html).xpath("//img/@src")):
                 if isinstance(image, SourceFile) and image.member in entries:
                     del entries[image.member]
                     course.files.append(image)
@@ -112,12 +113,6 @@ def _with_headings(entries: Mapping[str, SourceItem]) -> Iterator[SourceItem]:
                 headings.add(key)
                 yield SourceItem(key, kind, title.replace("/", " / "))
         yield entry
-
-
-def _natural_order(name: str) -> list[list[str]]:
-    """Sort "Week 2" before "Week 10", and a folder's files before its subfolders."""
-    *folders, file = re.sub(r"\d+", lambda digits: digits[0].zfill(12), name.casefold()).split("/")
-    return [folders, [file]]
 
 
 def _is_hidden(name: str) -> bool:
@@ -162,10 +157,15 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
                 and dirname(track) == dirname(name)
                 and belongs_to(track, name)
             ]
-            entry.files = [SourceFile(basename(member), member) for member in (name, *tracks)]
+            entry.files = [_source_file(member) for member in (name, *tracks)]
+
+
+def _source_file(member: str) -> SourceFile:
+    """It counts as hidden, so that a link from a selected page cannot publish it."""
+    return SourceFile(basename(member), member, is_hidden=True)
 
 
 def _resolve(package: Package, document: str, url: str) -> SourceFile | str:
     name = url_path(url, dirname(document))
     is_image = file_type(name) is FileType.IMAGE or file_extension(name) == "svg"
-    return SourceFile(basename(name), name) if is_image and name in package and not _is_hidden(name) else name
+    return _source_file(name) if is_image and name in package and not _is_hidden(name) else name

@@ -3,8 +3,9 @@
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.import_export.courses.model import CourseFileError
@@ -20,18 +21,30 @@ _USE_FILE: Final = N_("Add it to the course as a file instead.")
 _USE_EPUB: Final = N_("Download the book as an EPUB instead.")
 
 
-class KnownFormat(NamedTuple):
-    """`advice` is an untranslated sentence on what to do instead, or "" if the format can be imported."""
+@dataclass(frozen=True, slots=True)
+class KnownFormat:
+    """A format of packages or files.
+
+    Attributes:
+        advice: An untranslated sentence on what to do instead, or "" if the format can be imported.
+        marker: The file by which a package was recognised.
+    """
 
     name: str
     advice: str = ""
+    marker: str = field(default="", compare=False)
 
     def refusal(self) -> CourseFileError:
         """Say why it is not imported, on its own or as part of a folder."""
         if not self.advice:
             return CourseFileError(_("It is a book or a course export. Import it separately."))
         message = _("This format ({name}) cannot be imported as a course.").format(name=self.name)
-        return CourseFileError(message, hint=_(self.advice))
+        hints = [_(self.advice)]
+        if self.marker:
+            hints.append(
+                _("If it is a folder of your own files, move {file} out of it.").format(file=self.marker)
+            )
+        return CourseFileError(message, hint=" ".join(hints))
 
 
 EPUB: Final = KnownFormat("EPUB")
@@ -92,7 +105,7 @@ def _match_markers(paths: Mapping[str, Path]) -> Iterator[tuple[str, KnownFormat
         pattern = re.compile("(.*/|)" + re.escape(marker).replace(r"\*", "[^/]*"))
         for match in filter(None, map(pattern.fullmatch, paths)):
             if _contains(paths[match[0]], content):
-                yield match[1], known
+                yield match[1], replace(known, marker=match[0])
 
 
 def refuse_known_file(path: Path) -> None:

@@ -92,6 +92,12 @@ def url_path(url: str, folder: str = "") -> str:
     return posixpath.normpath(posixpath.join(folder, path))
 
 
+def natural_order(name: str) -> list[list[str]]:
+    """Sort "Week 2" before "Week 10", and a folder's files before its subfolders."""
+    *folders, file = re.sub(r"\d+", lambda digits: digits[0].zfill(12), name.casefold()).split("/")
+    return [folders, [file]]
+
+
 def plain_text(html: str) -> str:
     """Return a name or description without markup, and in one language if it has several."""
     if re.search(r"</\w+>|<br\b|\{mlang", html):

@@ -6,6 +6,7 @@ from typing import Final
 from unicodedata import normalize
 from urllib.parse import quote, unquote
 
+from lms_desktop.import_export.courses.books.trees import one_line
 from lms_desktop.import_export.courses.parsing import url_path
 from lms_desktop.import_export.questions.xml_tree import Element
 
@@ -49,6 +50,7 @@ class SourceBook:
         identity: With the title, tells it from other books.
         credits: Its authors, publisher and source.
         rights: Its statements of copyright and the addresses of its licences, as it gives them.
+        is_incomplete: Its metadata is lost, including whether it is meant for students.
     """
 
     title: str
@@ -57,6 +59,7 @@ class SourceBook:
     rights: list[str]
     chapters: list[BookChapter] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    is_incomplete: bool = False
 
 
 def address(member: str, fragment: str = "") -> str:
@@ -83,3 +86,8 @@ def classes(element: Element) -> set[str]:
 def is_teacher_note(element: Element) -> bool:
     """Return whether OpenStax declares that an element belongs to the teacher's edition."""
     return any(name.startswith("os-teacher") for name in classes(element))
+
+
+def public_text(element: Element) -> str:
+    """Like `text_of`, without what is `STAFF_ONLY`. Use it for titles and the texts of links."""
+    return one_line("".join(element.xpath(f".//text()[not(ancestor::*[@{STAFF_ONLY}])]")))

@@ -71,6 +71,14 @@ def is_in_example(element: Element) -> bool:
     return False
 
 
+def mark_private(document: Element) -> None:
+    """Mark the solutions and teachers' notes in a module as `STAFF_ONLY`."""
+    for element in document.iterdescendants("*"):
+        is_solution = element.tag in ("solution", "commentary") and not is_in_example(element)
+        if is_solution or is_teacher_note(element):
+            element.set(STAFF_ONLY, "")
+
+
 def remove_online_exercises(page: BookPage) -> None:
     """Remove and report the links that stand for exercises on a server, and boxes that held nothing else."""
     links = [link for link in page.body.iter("link") if "os-embed" in classes(link) and is_blank(link)]
@@ -88,7 +96,7 @@ def remove_online_exercises(page: BookPage) -> None:
 
 
 class ModuleConverter:
-    """Converts a page whose body is a CNXML `document`."""
+    """Converts a page whose body is a CNXML `document`, after `mark_private`."""
 
     def __init__(self, page: BookPage, references: CrossReferences) -> None:
         self._page = page
@@ -118,8 +126,8 @@ class ModuleConverter:
         print_copies = "//media[*[not(@for='pdf')]]/*[@for='pdf']"
         for unused in root.xpath(f"title | metadata/*[not(self::abstract)] | //param | {print_copies}"):
             detach(unused)
-        for element in root.iter("*"):
-            self._mark_if_private(element)
+        for solution in root.xpath(f"(//solution | //commentary)[@{STAFF_ONLY}]"):
+            solution.set(STAFF_ONLY, self._references.numbers.get(self._address(solution.getparent()), ""))
         if is_teacher_note(root):
             self._page.draft_reason = _("Draft: the book marks it as being for teachers.")
         self._move_footnotes()
@@ -128,12 +136,6 @@ class ModuleConverter:
 
     def _address(self, element: Element) -> str:
         return address(self._member, element.get("id", ""))
-
-    def _mark_if_private(self, element: Element) -> None:
-        if element.tag in ("solution", "commentary") and not is_in_example(element):
-            element.set(STAFF_ONLY, self._references.numbers.get(self._address(element.getparent()), ""))
-        elif is_teacher_note(element):
-            element.set(STAFF_ONLY, "")
 
     def _move_footnotes(self) -> None:
         root = self._page.body

@@ -6,17 +6,22 @@ second level, like each new file, starts pages.
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from posixpath import basename
 from typing import Final, NamedTuple
 
+from lxml.builder import E
+
+from lms_desktop.file_types import file_extension
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.books.book import (
-    STAFF_ONLY,
     BookChapter,
     BookPage,
     SourceBook,
+    address,
+    public_text,
     resolve_url,
 )
 from lms_desktop.import_export.courses.books.trees import (
@@ -38,7 +43,7 @@ from lms_desktop.import_export.courses.entries import reporting_errors
 from lms_desktop.import_export.courses.formats import EPUB_CONTAINER
 from lms_desktop.import_export.courses.model import CourseFileError
 from lms_desktop.import_export.courses.package import Package
-from lms_desktop.import_export.courses.parsing import EMPTY, child, read_xml, url_path
+from lms_desktop.import_export.courses.parsing import EMPTY, child, natural_order, read_xml, url_path
 from lms_desktop.import_export.questions.xml_tree import Element
 
 _ENCRYPTION: Final = "META-INF/encryption.xml"
@@ -63,15 +68,26 @@ def read_epub(package: Package) -> SourceBook:
 
 
 def _find_package_document(package: Package) -> str:
+    """Return its name, or "". It is often last in the archive, so a failed download lacks it."""
     names = [name for name in package.paths if name.endswith(".opf")]
-    if EPUB_CONTAINER in package:
-        names = read_xml(package, EPUB_CONTAINER).xpath("//rootfile/@full-path")
-    if not names or url_path(names[0]) not in package:
+    with suppress(CourseFileError):
+        listed = read_xml(package, EPUB_CONTAINER).xpath("//rootfile/@full-path")
+        names = [*map(url_path, listed), *names]
+    return next((name for name in names if name in package), "")
+
+
+def _list_documents(package: Package) -> Element:
+    """Stand in for the package document, with a spine in the order of the files' names."""
+    names = [name for name in package.paths if file_extension(name) in ("xhtml", "html", "htm")]
+    if not names:
         raise CourseFileError(
             _("The book is incomplete or damaged: its list of chapters is missing."),
             hint=_("Download it again."),
         )
-    return url_path(names[0])
+    addresses = [address(name) for name in sorted(names, key=natural_order)]
+    manifest = E.manifest(*(E.item(id=url, href=url) for url in addresses))
+    spine = E.spine(*(E.itemref(idref=url) for url in addresses))
+    return E.package(manifest, spine)
 
 
 def _encrypted_members(package: Package) -> set[str]:
@@ -88,7 +104,7 @@ class _EpubReader:
     def __init__(self, package: Package) -> None:
         self._package = package
         self._member = _find_package_document(package)
-        self._opf = parse_document(package, self._member)
+        self._opf = parse_document(package, self._member) if self._member else _list_documents(package)
         self._items = {item.get("id"): item for item in self._opf.iterfind(".//manifest/item")}
         self._encrypted = _encrypted_members(package)
         self._is_fixed = self._has_fixed_layout()
@@ -113,6 +129,8 @@ class _EpubReader:
         chapters = self._divide(documents, contents)
         move_footnotes([page for chapter in chapters for page in chapter.pages], self._elements)
         licences = self._opf.xpath("//link[contains(@rel, 'license') and not(@refines)]/@href")
+        if not self._member:
+            self._notes.append(_("The list of chapters is missing, so the pages may be out of order."))
         return SourceBook(
             next(iter(self._metadata("title")), self._package.title),
             next(iter(self._metadata("identifier")), ""),
@@ -120,6 +138,7 @@ class _EpubReader:
             self._metadata("rights", "rightsHolder", "license") + list(map(str, licences)),
             chapters,
             self._notes,
+            is_incomplete=not self._member,
         )
 
     def _metadata(self, *names: str) -> list[str]:
@@ -212,11 +231,14 @@ class _EpubReader:
         """Stand in for a table of contents: a file is a chapter, unless it repeats its highest heading."""
         yield _TocEntry(_CHAPTER, _own_title(document), document.key)
         is_whole_book = len(self._opf.findall(".//spine/itemref")) == 1
-        levels = (document.body.findall(f".//{tag}") for tag in HEADINGS[: 3 if is_whole_book else 1])
+        levels = (
+            list(filter(public_text, document.body.iter(tag)))
+            for tag in HEADINGS[: 3 if is_whole_book else 1]
+        )
         for number, heading in enumerate(next((level for level in levels if len(level) > 1), [])):
             target = heading.get("id", f"{document.key}#heading-{number}")
             self._elements[target] = heading
-            yield _TocEntry(_CHAPTER, text_of(heading), target)
+            yield _TocEntry(_CHAPTER, public_text(heading), target)
 
     def _divide(self, documents: list[BookPage], contents: list[_TocEntry]) -> list[BookChapter]:
         starts: dict[Element, list[_TocEntry]] = {}
@@ -271,10 +293,7 @@ def _split_document(
 
 
 def _own_title(page: BookPage) -> str:
-    for heading in page.body.iter(*HEADINGS):
-        if text_of(heading) and not heading.xpath(f"ancestor-or-self::*[@{STAFF_ONLY}]"):
-            return text_of(heading)
-    return page.title
+    return next(filter(None, map(public_text, page.body.iter(*HEADINGS))), page.title)
 
 
 def _remove_repeated_title(page: BookPage) -> None:

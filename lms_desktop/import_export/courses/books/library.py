@@ -12,7 +12,13 @@ from msgspec.structs import replace
 from lms_desktop.file_types import file_extension
 from lms_desktop.i18n import _
 from lms_desktop.import_export.courses.books.book import STAFF_ONLY, BookChapter, BookPage, SourceBook
-from lms_desktop.import_export.courses.books.trees import WINDOWS_1252, detach, is_blank, new_element
+from lms_desktop.import_export.courses.books.trees import (
+    WINDOWS_1252,
+    detach,
+    is_blank,
+    new_element,
+    one_line,
+)
 from lms_desktop.import_export.courses.builder import build_model, derive_plan_id, require_item_limit
 from lms_desktop.import_export.courses.entries import SourceCourse, SourceFile, SourceItem
 from lms_desktop.import_export.courses.model import (
@@ -33,7 +39,9 @@ from lms_desktop.text.markdown import list_marker
 
 _SOURCE_EXTENSIONS: Final = frozenset({"xhtml", "html", "htm", "xml", "cnxml", "opf", "ncx"})
 """Never attached as files, because they may hold solutions."""
-_MAX_FORMULA_BYTES: Final = MAX_PAGE_LENGTH - 1_000
+_MAX_PAGE_BYTES: Final = MAX_PAGE_LENGTH - 5_000  # leaves room for editing
+_MAX_FORMULA_BYTES: Final = _MAX_PAGE_BYTES - 1_000
+_INLINE: Final = frozenset({"span", "a", "b", "i", "u", "em", "strong", "sub", "sup", "code", "math"})
 _CONTEXT_LENGTH: Final = 100
 _LICENCE_LENGTH: Final = 400
 
@@ -83,6 +91,9 @@ class _BookCourse:
     def __init__(self, package: Package, book: SourceBook) -> None:
         self._package = package
         self._book = book
+        self._is_incomplete = package.is_truncated or book.is_incomplete
+        # With the same plan IDs, an import of the whole book would keep the pages that lack their images.
+        self._identity = f"incomplete/{book.identity}" if self._is_incomplete else book.identity
         self._keys: dict[str, str] = {}  # of entries, by the addresses in them
         self._unplaced: list[str] = []  # addresses in empty pages, which lead to the next page
         self.sections: dict[SourceItem, list[SourceItem]] = {}
@@ -100,14 +111,16 @@ class _BookCourse:
 
     def build(self, chosen: Collection[SourceItem]) -> ReadCourse:
         book = self._book
-        course = SourceCourse(book.title, book.identity)
+        course = SourceCourse(book.title, self._identity, max_page_bytes=_MAX_PAGE_BYTES)
         rights = list(filter(None, book.rights))
+        if book.is_incomplete:
+            rights.append(_("The licence is in the missing part of the book. Check it before you share it."))
         rights = rights or [_("The book declares no licence. Check its copyright page before you share it.")]
         ordered, omitted = self._arrange(chosen)
         ordered += self._licence_entries(rights)
         course.entries = [entry for entry in ordered if entry not in omitted]
         course.omitted = list(omitted)
-        if self._package.is_truncated:
+        if self._is_incomplete:
             for entry in course.entries:
                 entry.keep_as_draft(_("Draft: the book is incomplete."))
         model = build_model(self._package, course)
@@ -136,7 +149,7 @@ class _BookCourse:
 
     def _outline(self, entries: list[SourceItem], model: CourseModel) -> tuple[int, ...]:
         """List the whole book, with the items that the builder added after the entry that they follow."""
-        plan_ids = [derive_plan_id(self._book.identity, self._book.title, entry.key) for entry in entries]
+        plan_ids = [derive_plan_id(self._identity, self._book.title, entry.key) for entry in entries]
         groups = {plan_id: [plan_id] for plan_id in plan_ids}
         group: list[int] = []
         for item in model.items:
@@ -226,15 +239,34 @@ def _take_private(body: Element) -> Element:
     private = new_element("div")
     elements = body.xpath(f".//*[@{STAFF_ONLY} and not(ancestor::*[@{STAFF_ONLY}])]")
     markers = list(map(_list_marker, elements))  # before any item leaves its list
+    gaps = []
     for element, marker in zip(elements, markers, strict=True):
         place = element.get(STAFF_ONLY) or f"{_describe_place(element)} {marker}"
+        if _needs_gap(element):
+            gaps.append(_add_gap(element))
         detach(element)
         for inner in element.xpath(f"descendant-or-self::*[@{STAFF_ONLY}]"):  # often hidden until clicked
             for name in ("hidden", "style", "class"):
                 inner.attrib.pop(name, None)
         if not is_blank(element):
             private.extend([new_element("h3", place), element])
+    for gap in gaps:  # last, so that no heading quotes one
+        gap.text = "[…]"
     return private
+
+
+def _needs_gap(element: Element) -> bool:
+    """Return whether closing up would change a sentence, a table's columns or a list's numbers."""
+    if element.tag == "li":
+        return bool(element.xpath(f"parent::ol and following-sibling::li[not(@{STAFF_ONLY})]"))
+    return element.tag in ("td", "th") or (element.tag in _INLINE and not is_blank(element))
+
+
+def _add_gap(element: Element) -> Element:
+    position = {name: value for name, value in element.items() if name in ("colspan", "rowspan", "value")}
+    gap = new_element("span" if element.tag in _INLINE else element.tag, **position)
+    element.addprevious(gap)
+    return gap
 
 
 def _list_marker(element: Element) -> str:
@@ -249,7 +281,7 @@ def _describe_place(element: Element) -> str:
     before = element.xpath("preceding::text()[normalize-space() and not(ancestor::math)][1]")
     if not before:
         return ""
-    words = " ".join(before[0].translate(WINDOWS_1252).split())
+    words = one_line(before[0])
     quotation = words if len(words) <= _CONTEXT_LENGTH else f"…{words[-_CONTEXT_LENGTH:]}"
     return _("After “{text}”").format(text=quotation)
 

@@ -9,12 +9,20 @@ from typing import Final
 
 from lxml import etree
 
-from lms_desktop.import_export.courses.books.book import BookChapter, BookPage, SourceBook, address, classes
+from lms_desktop.import_export.courses.books.book import (
+    BookChapter,
+    BookPage,
+    SourceBook,
+    address,
+    classes,
+    public_text,
+)
 from lms_desktop.import_export.courses.books.cnxml import (
     CrossReferences,
     ModuleConverter,
     is_in_example,
     link_target,
+    mark_private,
     module_file,
     remove_online_exercises,
 )
@@ -116,7 +124,8 @@ class _CollectionReader:
         with reporting_errors(partial(setattr, page, "problem")):
             page.body = read_xml(self._package, member)
             etree.cleanup_namespaces(page.body)
-            page.title = text_of(child(module, "title")) or text_of(child(page.body, "title"))
+            mark_private(page.body)
+            page.title = text_of(child(module, "title")) or public_text(child(page.body, "title"))
             remove_online_exercises(page)
         return page
 
@@ -132,7 +141,7 @@ class _CollectionReader:
             for element in page.body.iterfind(".//*[@id]"):
                 target = address(member, element.get("id"))
                 name = self._names.get(element.tag)
-                self._titles[target] = text_of(child(element, "title")) or name or page.title
+                self._titles[target] = public_text(child(element, "title")) or name or page.title
                 if name and _is_numbered(element):
                     counts[name] += 1
                     self._numbers[target] = f"{name} {prefix}{counts[name]}"

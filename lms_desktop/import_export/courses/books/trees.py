@@ -14,7 +14,11 @@ WINDOWS_1252: Final = {code: bytes([code]).decode("cp1252", "ignore") for code i
 
 def text_of(element: Element) -> str:
     """Return all text inside an element, on one line."""
-    return " ".join("".join(element.itertext()).translate(WINDOWS_1252).split())
+    return one_line("".join(element.itertext()))
+
+
+def one_line(text: str) -> str:
+    return " ".join(text.translate(WINDOWS_1252).split())
 
 
 def has_embedded_content(element: Element) -> bool:

@@ -26,7 +26,7 @@ from lms_desktop.import_export.courses.books.trees import detach, new_element, p
 from lms_desktop.import_export.courses.model import CourseFileError
 from lms_desktop.import_export.courses.package import Package
 from lms_desktop.import_export.courses.parsing import child, read_text, url_path
-from lms_desktop.import_export.questions.xml_tree import Element
+from lms_desktop.import_export.questions.xml_tree import Element, xml_characters
 
 _TYPE: Final = "data-epub-type"
 _ANSWER_TYPES: Final = frozenset({"answer", "answers", "feedback"})
@@ -45,12 +45,12 @@ def semantics(element: Element) -> set[str]:
 
 def parse_document(package: Package, member: str) -> Element:
     """Parse a file as XML, or else as HTML, and remove its namespaces. Raises `CourseFileError`."""
-    data = re.sub(rb"&\w+;", _numeric_reference, package.read(member).lstrip())
+    data = re.sub(rb"(?s)<!\[CDATA\[.*?(?:\]\]>|\Z)|&\w+;", _numeric_reference, package.read(member).lstrip())
     options = {"remove_comments": True, "remove_pis": True, "huge_tree": True}
     try:
         root = etree.fromstring(data, etree.XMLParser(resolve_entities="internal", **options))
     except etree.XMLSyntaxError:
-        html = read_text(package, member).encode()
+        html = xml_characters(read_text(package, member)).encode()
         root = etree.fromstring(html or b" ", etree.HTMLParser(encoding="utf-8", **options))
     if root is None:
         raise CourseFileError(_("The file cannot be read."), location=member)
@@ -68,6 +68,8 @@ def parse_document(package: Package, member: str) -> Element:
 
 def _numeric_reference(entity: re.Match[bytes]) -> bytes:
     """EPUB 2 uses the entities of XHTML's DTD, which is not loaded."""
+    if entity[0].startswith(b"<"):  # A CDATA section has no entities.
+        return entity[0]
     text = unescape(entity[0].decode())
     return entity[0] if text.endswith(";") else "".join(f"&#{ord(char)};" for char in text).encode()
 
