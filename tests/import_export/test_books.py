@@ -227,6 +227,7 @@ def test_some_books_arrive_as_drafts(read: Read, metadata: str, reason: str) -> 
     [
         ('<div class="teachers-guide">KEY</div>', True),
         ('<div class="problemset"><div class="solution">KEY</div></div>', True),
+        ('<div class="os-teacher">KEY</div>', True),
         ('<div data-type="solution">KEY</div>', True),
         ('<div data-type="example"><div data-type="solution">KEY</div></div>', False),
         ('<h2>Solutions</h2><div class="solution">KEY</div>', False),
@@ -236,6 +237,19 @@ def test_publishers_markup_makes_content_private(read: Read, body: str, is_priva
     model = read(epub_book({"a": f"<p>Text</p>{body}"}))
     assert ("KEY" in text(model, drafts=True)) == is_private
     assert ("KEY" in text(model, drafts=False)) != is_private
+
+
+def test_a_module_for_teachers_is_a_draft(read: Read) -> None:
+    files = openstax_book({"Guide": "KEY"})
+    member = "modules/Guide/index.cnxml"
+    files[member] = str(files[member]).replace("<document", '<document class="os-teacher"')
+    assert pages(read(files))[0].draft_reason
+
+
+def test_a_link_does_not_attach_the_source_of_a_page(read: Read) -> None:
+    files = epub_book({"a": '<a href="extra.xhtml">More</a>'})
+    files["book/extra.xhtml"] = '<p epub:type="answer">KEY</p>'
+    assert read(files).paths == set()
 
 
 def test_background_images_are_reported(read: Read) -> None:

@@ -7,7 +7,7 @@ import pytest
 from PySide6.QtCore import QUrl
 
 from lms_desktop.client.courses.copy import copy_course, preview_copy
-from lms_desktop.client.courses.course import create_course, enrol
+from lms_desktop.client.courses.course import create_course, enrol, list_courses
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.sources import list_documents
 from lms_desktop.client.import_export.exporter import export_course
@@ -83,6 +83,11 @@ def test_a_student_reads_three_chapters_and_asks_the_tutor(
     mia = open_app("B").sign_in("mia")
     session = mia.window.session
     omar.run(enrol(omar.window.session, course=course, students=(session.person.number,)))
+
+    async def is_enrolled() -> bool:  # Her computer can lag behind his.
+        return bool(await list_courses(session))
+
+    mia.run(eventually(is_enrolled, timeout_s=SEED_TIMEOUT_S), timeout_s=None)
     mia.settle()
     plan = mia.run(load_plan(session, course))
     items = {item.title: item for item in plan.items}
