@@ -1,18 +1,21 @@
 """Paints decoded formulas and images, for the viewer and the editor."""
 
+from collections.abc import Mapping
 from math import ceil
 
-from PySide6.QtCore import Qt
-from PySide6.QtGui import QColor, QImage, QPainter
+from PySide6.QtCore import Qt, QUrl
+from PySide6.QtGui import QColor, QImage, QPainter, QTextBlock, QTextCharFormat, QTextDocument
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.documents.preview.content import FormulaImage, ImageOutput
+from lms_desktop.views.viewer.spoken_words import text_fragments
 from lms_desktop.views.widgets.theme import theme
 
 MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
 MAX_DEFAULT_WIDTH = 720  # fits a page, in which Qt would shrink an image without smoothing
 FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
 MAX_FORMULA_ZOOM = 2.0
+MIN_FORMULA_FIT = 0.6  # of its size; a formula that is still too wide scrolls
 
 
 def paint_embed(widget: QWidget, embed: FormulaImage | ImageOutput | None, width: int = 0) -> QImage | None:
@@ -59,6 +62,43 @@ def _paint_formula(widget: QWidget, formula: FormulaImage) -> QImage:
         painter.fillRect(image.rect(), QColor(theme.palette.text))
     image.setDevicePixelRatio(ratio)
     return image
+
+
+def fit_images(document: QTextDocument, originals: Mapping[str, QImage], width: int) -> None:
+    """Shrink the images and formulas that are wider than their paragraphs, and restore those that fit.
+
+    Qt's own `max-width` ignores indentation and does not smooth, which can erase a minus sign.
+
+    Args:
+        originals: The images at full size, by resource name.
+        width: The document's width in pixels, including its margins.
+    """
+    kind = QTextDocument.ResourceType.ImageResource.value
+    has_changed = False
+    for fragment in text_fragments(document):
+        style = fragment.charFormat().toImageFormat()
+        image = originals.get(style.name())
+        if image is None:
+            continue
+        room = width - _side_margins(document, document.findBlock(fragment.position()))
+        is_formula = style.verticalAlignment() == QTextCharFormat.VerticalAlignment.AlignMiddle
+        smallest = ceil(image.width() * MIN_FORMULA_FIT) if is_formula else 1
+        pixels = min(max(int(room * image.devicePixelRatio()), smallest), image.width())
+        url = QUrl(style.name())
+        if pixels != document.resource(kind, url).width():
+            fitted = image.scaledToWidth(pixels, Qt.TransformationMode.SmoothTransformation)
+            document.addResource(kind, url, fitted)
+            has_changed = True
+    if has_changed:
+        document.markContentsDirty(0, document.characterCount())
+
+
+def _side_margins(document: QTextDocument, block: QTextBlock) -> float:
+    style = block.blockFormat()
+    text_list = block.textList()
+    levels = style.indent() + (text_list.format().indent() if text_list else 0)
+    margins = 2 * document.documentMargin() + style.leftMargin() + style.rightMargin()
+    return margins + levels * document.indentWidth()
 
 
 def transparent_image(width: int, height: int) -> QImage:

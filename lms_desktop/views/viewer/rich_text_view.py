@@ -10,12 +10,13 @@ from contextlib import suppress
 from html import escape
 from typing import Any
 
-from PySide6.QtCore import QEvent, QMimeData, Qt, QUrl, Signal
+from PySide6.QtCore import QEvent, QMimeData, QPoint, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QAccessible,
     QColor,
     QFocusEvent,
     QImage,
+    QResizeEvent,
     QTextBlockFormat,
     QTextCharFormat,
     QTextCursor,
@@ -49,7 +50,7 @@ from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL
 from lms_desktop.views.screen.item_links import open_item_link
 from lms_desktop.views.screen.page import Page, PageContext
-from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, paint_embed, transparent_image
+from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, fit_images, paint_embed, transparent_image
 from lms_desktop.views.viewer.external_links import confirm_open_link
 from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_positions
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
@@ -85,6 +86,7 @@ class RichTextView(QTextBrowser):
         self._content = RichText(())
         self._results: dict[Embed, FormulaImage | ImageOutput | Markup | None] = {}
         self._image_texts: dict[str, str] = {}  # resource name -> text alternative
+        self._images: dict[str, QImage] = {}  # at full size
         self._image_sources: dict[str, Embed] = {}
         self._attachments: StoredFiles | None = None
         self._folder = ""
@@ -171,6 +173,17 @@ class RichTextView(QTextBrowser):
         if event.type() == QEvent.Type.FontChange:
             self._render()
 
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        self._fit_images()
+        super().resizeEvent(event)
+
+    def _fit_images(self) -> None:
+        # A label's height is measured in advance, so its images must keep their size.
+        if self._images and not self.hasHeightForWidth():
+            # Always leave room for the scroll bar, or shrinking could make it come and go.
+            width = self.maximumViewportSize().width() - self.verticalScrollBar().sizeHint().width()
+            fit_images(self.document(), self._images, width)
+
     def _characters(self) -> Iterator[tuple[int, str]]:
         """Yield each character of `plain_text` with its cursor position."""
         cursor = QTextCursor(self.document())
@@ -249,12 +262,15 @@ class RichTextView(QTextBrowser):
     def _render(self) -> None:
         document = self.document()
         scroll = self.verticalScrollBar().value()
+        top_block = self.cursorForPosition(QPoint(self.MARGIN, 0)).blockNumber() if scroll else 0
+        offset = scroll - self._block_top(top_block) if scroll else 0
         selection = self.textCursor()
         anchor = selection.anchor()
         position = selection.position()
         selected = selection.selectedText()
         document.clear()
         self._image_texts.clear()
+        self._images.clear()
         self._image_sources.clear()
         document.setDocumentMargin(self.MARGIN)
         document.setIndentWidth(2 * self.fontInfo().pixelSize())
@@ -283,6 +299,7 @@ class RichTextView(QTextBrowser):
             )
         cursor.endEditBlock()
         self._append_notices()
+        self._fit_images()
         selection = QTextCursor(document)
         if selected and max(anchor, position) < document.characterCount():
             selection.setPosition(anchor)
@@ -290,8 +307,14 @@ class RichTextView(QTextBrowser):
         self.setTextCursor(selection if selection.selectedText() == selected else QTextCursor(document))
         if scroll:
             document.size()  # finishes the lazy layout, which sets the scroll range
+            scroll = self._block_top(top_block) + offset  # pictures may have arrived above it
         self.verticalScrollBar().setValue(scroll)
         self.rendered.emit()
+
+    def _block_top(self, number: int) -> int:
+        document = self.document()
+        block = document.findBlockByNumber(min(number, document.blockCount() - 1))
+        return round(document.documentLayout().blockBoundingRect(block).top())
 
     def _append_notices(self) -> None:
         if self._is_full() or len(self._image_texts) >= MAX_PICTURES:
@@ -326,7 +349,8 @@ class RichTextView(QTextBrowser):
             case Formula(text) | CodeBlock(text):
                 return escape(text)
             case AttachedImage(path, description):
-                return self._embed_html(OmittedContent("image", description or IMAGE_URL.sub("", path)[:200]))
+                label = _("Image not shown") if embed in self._results else _("Loading image")
+                return _omission_html(label, description or IMAGE_URL.sub("", path)[:200])
             case OmittedContent(kind, description):
                 return _omission_html(_(OMISSION_LABELS[kind]), description)
         return ""
@@ -334,6 +358,7 @@ class RichTextView(QTextBrowser):
     def _image_html(self, image: QImage, text: str = "", template: str = IMAGE_HTML) -> str:
         name = f"image:{len(self._image_texts)}"
         self._image_texts[name] = text
+        self._images[name] = image
         self.document().addResource(QTextDocument.ResourceType.ImageResource.value, QUrl(name), image)
         return template.format(name=name, text=escape(text))
 

@@ -19,7 +19,7 @@ def insert_spoken_words(document: QTextDocument, images: Mapping[str, str]) -> N
     unseen.setFontLetterSpacing(1)  # percent
     unseen.setForeground(Qt.GlobalColor.transparent)
     insertions = []
-    for fragment in _fragments(document):
+    for fragment in text_fragments(document):
         style = fragment.charFormat()
         if style.isImageFormat():
             insertions.append((fragment.position(), images.get(style.toImageFormat().name())))
@@ -35,13 +35,14 @@ def spoken_positions(document: QTextDocument) -> set[int]:
     """Return the cursor positions of the inserted words."""
     return {
         fragment.position() + offset
-        for fragment in _fragments(document)
+        for fragment in text_fragments(document)
         if fragment.charFormat().hasProperty(_SPOKEN_PROPERTY)
         for offset in range(fragment.length())
     }
 
 
-def _fragments(document: QTextDocument) -> Iterator[QTextFragment]:
+def text_fragments(document: QTextDocument) -> Iterator[QTextFragment]:
+    """Yield each run of equally formatted characters, including those in tables."""
     block = document.begin()
     while block.isValid():
         position = block.begin()
