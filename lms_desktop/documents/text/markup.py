@@ -163,6 +163,8 @@ def read_element(element: Any) -> str:
             return base + script(first, raised=element.tag == "msup") + script("".join(rest), raised=True)
         case "mroot" | "mmultiscripts" | "mfenced" | "mtable" | "mphantom":
             return _read_math_layout(element)
+        case "mspace" if not element.get("width", "").startswith("-"):
+            return " "
         case "ol" | "ul":
             _set_markers(element)
     children = [read_element(child) + _collapse(child.tail) for child in element]
@@ -182,7 +184,8 @@ def _read_math_layout(element: Any) -> str:
             separator = element.get("separators", ",")[:1]
             return f"{element.get('open', '(')}{separator.join(parts)}{element.get('close', ')')}"
         case "mtable", _:
-            return "; ".join(" ".join(map(read_element, row)) for row in element)
+            rows = (" ".join(map(read_element, row)).strip() for row in element)
+            return "; ".join(filter(None, rows))
         case "mphantom", _:
             return " "
     return " ".join(parts)

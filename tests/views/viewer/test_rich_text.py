@@ -99,6 +99,12 @@ def test_formula_is_typeset_and_copied_as_text(
     assert read_markdown(source).split() == copied.split()
 
 
+def test_quoted_mathml_keeps_its_spaces_and_skips_empty_rows() -> None:
+    amount = '<mn>1</mn><mspace width="0.2em"/><mtext>mol</mtext><mspace width="0.2em"/><mtext>Cu</mtext>'
+    rows = "".join(f"<mtr><mtd>{row}</mtd></mtr>" for row in ("", amount, "", "<mn>2</mn>"))
+    assert read_markdown(f"<math><mtable>{rows}</mtable></math>") == "1 mol Cu; 2"
+
+
 def test_formula_follows_the_theme(view: GeneratedText, run: Runner) -> None:
     show(view, run, r"$\blacksquare$")
     theme.apply("dark")
