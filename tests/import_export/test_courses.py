@@ -292,6 +292,12 @@ def test_a_block_that_is_split_keeps_its_form(text: str, tag: str) -> None:
     assert sum(part.count("row") for part in parts) == 2000
 
 
+@pytest.mark.parametrize("title", ["## Ions", "**Exercise 4.4**", "## Exercises\n\n**Exercise 4.4**"])
+def test_a_long_page_is_split_before_a_title(title: str) -> None:
+    exercise = title + "\n\n(a) Balance it." * 40
+    assert split_markdown(f"{exercise}\n\n{exercise}", 1000) == [exercise, exercise]
+
+
 def test_a_canvas_export_keeps_visibility_links_and_settings(read: Read) -> None:
     model = read({f"wrapper/{name}": data for name, data in canvas_course().items()})
     assert outline(model) == (

@@ -16,6 +16,8 @@ _UNBREAKABLE: Final = re.compile(
     re.DOTALL,
 )
 """A formula, a tag, an image, a link, a word or one character."""
+_TITLE: Final = re.compile(r"(#{1,6} .*|\*\*[^*\n]+\*\*)\n*")
+"""A heading, or a paragraph that is all bold."""
 
 
 def batched(values: Iterable[T], size: Callable[[T], int], max_size: int, max_count: int) -> list[list[T]]:
@@ -32,7 +34,7 @@ def batched(values: Iterable[T], size: Callable[[T], int], max_size: int, max_co
 
 
 def split_markdown(text: str, max_bytes: int) -> list[str]:
-    """Split between blocks where possible. A long table repeats its header, and code its fence."""
+    """Split before titles, or else between blocks. A long table repeats its header, and code its fence."""
     if _size(text) <= max_bytes:
         return [text]
     lines = text.split("\n")
@@ -41,12 +43,31 @@ def split_markdown(text: str, max_bytes: int) -> list[str]:
     blocks = (
         "\n".join(lines[start:end]) + "\n" for start, end in zip(starts, [*starts[1:], None], strict=True)
     )
-    pieces = (piece for block in blocks for piece in _split_block(block, max_bytes))
+    pieces = (piece for passage in _passages(blocks) for piece in _split_passage(passage, max_bytes))
     return ["".join(part).strip("\n") for part in batched(pieces, _size, max_bytes, max_bytes)]
 
 
 def _size(text: str) -> int:
     return len(text.encode())
+
+
+def _passages(blocks: Iterable[str]) -> list[list[str]]:
+    """Group each run of titles with the blocks that follow it."""
+    passages: list[list[str]] = [[]]
+    follows_title = True
+    for block in blocks:
+        is_title = bool(_TITLE.fullmatch(block))
+        if is_title and not follows_title:
+            passages.append([])
+        passages[-1].append(block)
+        follows_title = is_title
+    return passages
+
+
+def _split_passage(blocks: list[str], max_bytes: int) -> list[str]:
+    if sum(map(_size, blocks)) <= max_bytes:
+        return ["".join(blocks)]
+    return [piece for block in blocks for piece in _split_block(block, max_bytes)]
 
 
 def _split_block(block: str, max_bytes: int) -> Iterator[str]:
