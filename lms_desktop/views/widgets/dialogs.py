@@ -354,8 +354,11 @@ class Dialog(QDialog):
         screen = self.screen().availableGeometry()
         frame_height = height + self.frameGeometry().height() - self.height()
         top = max(screen.top(), min(self.y(), screen.bottom() + 1 - frame_height))
+        left = self.x() - (width - self.width()) // 2
+        if width > self.width():
+            left = max(screen.left(), min(left, screen.right() + 1 - width))
         if self.isVisible():  # Qt does not centre a dialog that was moved before it is shown
-            self.move(self.x() - (width - self.width()) // 2, top)
+            self.move(left, top)
         self.resize(width, height)
         self._place_messages()
 

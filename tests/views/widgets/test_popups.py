@@ -171,6 +171,18 @@ def test_file_dialog_fits_a_small_screen(qtbot, monkeypatch) -> None:
     dialog.reject()
 
 
+def test_a_form_that_widens_stays_on_the_screen(qtbot, monkeypatch) -> None:
+    qtbot.addWidget(window := QWidget())
+    dialog = Dialog(window, "form", "Form", "Save", Notifier())
+    dialog.show()
+    dialog.move(0, 0)
+    width = dialog.width() + 100
+    monkeypatch.setattr(dialog, "_required_width", lambda: width)
+    dialog.fit_to_content()
+    assert dialog.x() >= 0
+    dialog.reject()
+
+
 def test_maximised_form_keeps_its_size(qtbot) -> None:
     qtbot.addWidget(window := QWidget())
     dialog = Dialog(window, "form", "Form", "Save", Notifier())
