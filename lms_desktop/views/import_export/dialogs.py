@@ -18,7 +18,7 @@ from lms_desktop.client.import_export.importer import CourseImport, ImportExport
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.submissions.temp_files import create_temp_folder
 from lms_desktop.i18n import N_, _, format_integer
-from lms_desktop.import_export.courses.model import ChoiceKind, ImportChoices
+from lms_desktop.import_export.courses.model import ChoiceKind, ImportChoices, Kind
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.system.filesystem import remove_folder
 from lms_desktop.views.import_export.picker import ImportPicker
@@ -169,15 +169,16 @@ class CourseImportDialog(_CourseFileDialog):
         self._due_field.setVisible(due is not None)
         has_options = self._choice_kind in (None, ChoiceKind.CHAPTERS)
         self._as_drafts.setChecked(has_options and options.as_drafts)
-        drafts = sum(bool(item.draft_reason) for item in items)
+        contents = [item for item in items if item.kind not in (Kind.SECTION, Kind.LABEL)]
+        drafts = sum(bool(item.draft_reason) for item in contents)
         self._options.setVisible(has_options)
 
         def describe() -> str:
-            count = len(items) if self._as_drafts.isChecked() else drafts
+            count = len(contents) if self._as_drafts.isChecked() else drafts
             text = _(
                 "“{title}”. Items for students: {published}. Drafts, which only instructors see: {drafts}."
             )
-            text = text.format(title=checked.model.title, published=len(items) - count, drafts=count)
+            text = text.format(title=checked.model.title, published=len(contents) - count, drafts=count)
             return f"{text}\n{checked.licence}".strip()
 
         self._as_drafts.toggled.connect(lambda _checked: self.status.setText(describe()))

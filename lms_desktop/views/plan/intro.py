@@ -73,12 +73,11 @@ class SetupCard(Card):
 
     def show_plan(self, plan: Plan) -> None:
         kinds = {item.is_coursework for item in plan.items if not item.is_heading}
-        done = (bool(kinds), False in kinds, True in kinds, plan.course.students > 0)
-        for step, is_done in zip(self._buttons, done, strict=True):
+        done = (False in kinds, True in kinds, plan.course.students > 0)
+        for step, is_done in zip(self._buttons[1:], done, strict=True):  # importing can be repeated
             if is_done and self.window().focusWidget() is step:
                 release_focus(step)
             step.setEnabled(not is_done)
-        for step, is_done in zip(self._buttons[1:], done[1:], strict=True):  # importing is optional
             step.setIcon(icon("check" if is_done else "plus"))
         self.setVisible(plan.can_edit and not all(done))
 
@@ -110,7 +109,9 @@ class PlanIntro(QWidget):
             message = _("Change the search or the filter.")
         elif plan.can_edit:
             title = _("Plan your course")
-            message = _("Add a section for each week or topic, then fill it. You can also drop files here.")
+            message = _(
+                "Import a textbook, or add a section for each week or topic. You can also drop files here."
+            )
         else:
             title = _("Nothing here yet")
             message = _("Items appear here when your instructor publishes them.")

@@ -17,8 +17,10 @@ def test_a_folders_files_are_drafts_unless_they_are_selected(open_app, tmp_path:
     session = omar.window.session
     course = omar.run(create_course(session, Course("Química", "QUI", ""))).record_id
     omar.window.shell.navigate(Route("course", course))
+    omar.wait_for_text("Import a textbook")
     omar.press("course.setup.import")
-    omar.dialog("course_import").read(pack(tmp_path / "curso", {"Apuntes.md": "x", "Gabarito.md": "x = 4"}))
+    files = {"Gases/Apuntes.md": "x", "Gabarito.md": "x = 4"}
+    omar.dialog("course_import").read(pack(tmp_path / "curso", files))
     omar.wait_for_text("Files shown: 2. Selected for students: 0.")
     assert omar.find("course_import.ok").isEnabled()
     omar.type("course_import.picker.search", "apuntes")
@@ -28,7 +30,9 @@ def test_a_folders_files_are_drafts_unless_they_are_selected(open_app, tmp_path:
     omar.press("course_import.ok", settle=False)
     omar.wait_until_closed("course_import")
     published = {item.title: bool(item.record) for item in omar.run(load_plan(session, course)).items}
-    assert published == {"Apuntes": True, "Gabarito": False}
+    assert published == {"Gases": True, "Apuntes": True, "Gabarito": False}
+    omar.settle()
+    assert omar.find("course.setup.import").isEnabled(), "more can be imported"
 
 
 def test_a_backup_is_previewed_imported_and_exported(open_app, tmp_path: Path) -> None:
@@ -45,7 +49,7 @@ def test_a_backup_is_previewed_imported_and_exported(open_app, tmp_path: Path) -
     omar.wait_until(lambda: "not a course export" in dialog.error_banner.text())
     omar.press("course_import.file.choose")
     omar.choose_file(pack(tmp_path / "biology.mbz", moodle_course().finish()))
-    omar.wait_for_text("Items for students: 8. Drafts, which only instructors see: 4.")
+    omar.wait_for_text("Items for students: 5. Drafts, which only instructors see: 3.")
     assert find_label_problems(dialog) == []
     assert not omar.run(load_plan(session, course)).items
 

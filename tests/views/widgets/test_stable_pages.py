@@ -104,4 +104,4 @@ def test_completing_a_set_up_step_moves_no_other(open_app) -> None:
     omar.run(drafts.publish(session, course=course, content=Material("Notes", text="Read.")))
     omar.settle()
     assert controls.moved() == []
-    assert [step.isEnabled() for step in steps] == [False, False, True, False]
+    assert [step.isEnabled() for step in steps] == [True, False, True, False]
