@@ -353,3 +353,27 @@ def test_a_divided_page_has_room_for_the_instructors_additions(read: Read) -> No
 def test_a_paragraph_of_ten_thousand_formulas_is_split_between_them(read: Read) -> None:
     model = read(epub_book({"a": f"<p>{f'So {FORMULA}, ' * 10_000}</p>"}))
     assert sum(content_to_html(page.text).count(MATHML) for page in pages(model)) == 10_000
+
+
+def test_a_malformed_page_is_a_draft_if_it_has_answers(read: Read) -> None:
+    model = read(epub_book({"a": 'Why?<br><p epub:type="answer"><div>KEY</div></p>', "b": "Read<br>this."}))
+    assert "KEY" in text(model, drafts=True)
+    assert "KEY" not in text(model, drafts=False)
+    assert "this." in text(model, drafts=False)
+
+
+@pytest.mark.parametrize(
+    ("style", "is_lost"),
+    [
+        ('content: "Theorem"', True),
+        ("content:counter(a)", True),
+        ('content: " "', False),
+        ("content: none", False),
+    ],
+)
+def test_text_that_a_style_sheet_generates_is_reported(read: Read, style: str, is_lost: bool) -> None:
+    files = epub_book({"a": ""})
+    files["book/a.xhtml"] = (
+        f"<html><head><style>p:before {{{style}}}</style></head><body><p>A</p></body></html>"
+    )
+    assert any("style sheet" in note for note in read(files).notes) == is_lost

@@ -115,7 +115,7 @@ class CartridgeWriter:
             return [_("Only LMS Desktop can import this item.")]
         topic = item.assignment if item.kind is Kind.DISCUSSION else None
         lost = {
-            _("visibility"): item.kind in (Kind.SECTION, Kind.LABEL) and not item.published,
+            _("its status as a draft"): item.kind in (Kind.SECTION, Kind.LABEL) and not item.published,
             _("points"): topic and topic.points,
             _("when posts are shown"): topic and topic.topic_mode is not TopicMode.OPEN,
             _("due date"): item.due,

@@ -50,6 +50,8 @@ _ENCRYPTION: Final = "META-INF/encryption.xml"
 _FONT_OBFUSCATION: Final = ("http://www.idpf.org/2008/embedding", "http://ns.adobe.com/pdf/enc#RC")
 _APPLE_OPTIONS: Final = "META-INF/com.apple.ibooks.display-options.xml"
 _TEACHER_TYPES: Final = frozenset({"teacher-edition", "teacher-guide"})  # of EPUB for Education
+_GENERATED_TEXT: Final = re.compile(r"""\bcontent\s*:\s*(["'] *[^"' ]|(["'] *["']\s*)?\w+\()""")
+"""A CSS `content` property with a visible string, or a function such as `counter()`."""
 _CHAPTER: Final = 0
 _PAGE: Final = 1
 
@@ -121,6 +123,8 @@ class _EpubReader:
                 self._elements.setdefault(element.get("id"), element)
         if any(map(_has_background_images, documents)):
             self._notes.append(_("Background images were left out."))
+        if any(_GENERATED_TEXT.search(document.css) for document in documents):
+            self._notes.append(_("Any labels and numbers that the book's style sheet adds were left out."))
         contents: list[_TocEntry] = []
         with reporting_errors(self._notes.append):
             contents = self._read_contents()

@@ -78,6 +78,7 @@ def read_document(package: Package, page: BookPage) -> None:
     """Fill an empty page from the XHTML or SVG file that its key names. Raises `CourseFileError`."""
     member = url_path(page.key)
     root = parse_document(package, member)
+    is_repaired = isinstance(root.getroottree().parser, etree.HTMLParser)
     page.title = text_of(child(root, "head/title")) or page.title
     page.css = _read_styles(package, root, member)
     for head in root.findall("head"):
@@ -90,6 +91,8 @@ def read_document(package: Package, page: BookPage) -> None:
         _simplify(element)
         if _is_private(element):
             element.set(STAFF_ONLY, "")
+            if is_repaired:  # The HTML parser may have closed the element early.
+                page.draft_reason = _("Draft: its file is damaged. Check that it shows no solutions.")
 
 
 def _read_styles(package: Package, root: Element, member: str) -> str:
