@@ -16,6 +16,8 @@ from lms_desktop.text.mathml import FormulaError, parse_mathml
 
 PARSER_SCRIPTS: Final = ("mathjax/input.js", "formulas/parse.js")
 _MAX_MEMORY_BYTES: Final = 200 << 20
+_MAX_STACK_BYTES: Final = 6 << 20
+"""Of the 8 MiB that quickjs-ng 0.17 gives its thread. Its default allows 204 nested calls on Windows."""
 _ESCAPE_OR_LAST_LINE_PERCENT: Final = re.compile(r"\\verb(.).*?\1|\\.|%(?!.*\n)")
 
 
@@ -43,6 +45,7 @@ def load_function(name: str, *scripts: str, **callbacks: Callable[[str], str]) -
     code = "\n".join(resource(script).read_text("utf-8") for script in (*PARSER_SCRIPTS, *scripts))
     function = quickjs.Function(name, code)
     function.set_memory_limit(_MAX_MEMORY_BYTES)
+    function.set_max_stack_size(_MAX_STACK_BYTES)
     for callback_name, callback in callbacks.items():
         function.add_callable(callback_name, callback)
     return partial(function, run_gc=False)  # QuickJS collects garbage by itself

@@ -128,3 +128,8 @@ def test_chemistry_is_spoken() -> None:
 )
 def test_the_tutor_does_not_run_a_formulas_numbers_together(mathml: str, text: str) -> None:
     assert read_markdown(f"<math>{mathml}</math>").strip() == text
+
+
+def test_a_deeply_nested_formula_is_drawn() -> None:
+    """It needs more than the interpreter's default stack, as ordinary formulas do on Windows."""
+    assert draw(r"\sqrt{2+" * 25 + r"\ce{H2O}" + "}" * 25).width > draw(r"\ce{H2O}").width
