@@ -205,7 +205,7 @@ class Story:
             self.staff,
             course=self.course,
             replaces=row.revision,
-            content=replace(row.content, title="Géométrie 幾何"),
+            content=replace(row.content, title="Géométrie Γεωμετρία"),
         )
 
     async def _define_terms(self) -> None:
