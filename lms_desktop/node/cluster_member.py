@@ -340,7 +340,7 @@ class ClusterMember:
                 __version__,
                 0,
                 diverged_at,
-                self._local_status().blobs_complete_index >= self._ledger.applied,
+                self._gossip.local_status().has_all_files,
                 tuple(alarm for alarm in STORAGE_ALARMS if alarm in self.host.alarms),
             )
         silent_ms = observation.silent_ms if observation is not None else None

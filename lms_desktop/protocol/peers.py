@@ -208,6 +208,11 @@ class MachineStatus(Record, tag=6):
     forked: bool = False
     storage_alarms: Annotated[tuple[Alarm, ...], Meta(max_length=8)] = ()
 
+    @property
+    def has_all_files(self) -> bool:
+        """Whether it stores all that its log requires. With an empty log, it has not started to copy."""
+        return 0 < self.applied <= self.blobs_complete_index
+
 
 class ForwardedCommands(Record, tag=16):
     """Command payloads for the leader to propose."""

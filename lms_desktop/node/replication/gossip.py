@@ -247,7 +247,7 @@ class Gossip:
             replace(
                 status, applied=0, head=b"", digest=b"", blobs_complete_index=0, utc_ms=0, announcement=None
             ),
-            status.blobs_complete_index >= status.applied,
+            status.has_all_files,
             self._host.leader,
             self._transport.last_header(machine),
         )
@@ -402,7 +402,7 @@ class PeerObserver:
             report.status.version,
             ahead_ms,
             diverged_at,
-            report.status.blobs_complete_index >= report.status.applied,
+            report.status.has_all_files,
             report.status.storage_alarms,
         )
 

@@ -3,29 +3,24 @@
 from types import SimpleNamespace
 from typing import Any, cast
 
+from msgspec.structs import replace
+
 from lms_desktop.doctor.node_checks import _expects_gossip
 from lms_desktop.node.replication.gossip import Gossip, PeerObserver
 from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS
 from lms_desktop.protocol.local import MachineInfo
-from lms_desktop.protocol.peers import PeerObservation
+from lms_desktop.protocol.peers import MachineStatus, PeerObservation
 
 NOW = 1_000_000
 
 
-def leader(**ages_ms: int) -> PeerObserver:
+def leader(*, applied: int = 10, complete: int = 9, **ages_ms: int) -> PeerObserver:
     """Return the observer of a leader whose report from machine N is `mN` milliseconds old."""
+    status = MachineStatus(
+        applied, bytes(32), bytes(32), "learner", complete, 0, "1", NOW, "127.0.0.1", 1, 2, ()
+    )
     reports = {
-        int(name[1:]): SimpleNamespace(
-            received_ms=NOW - ago,
-            status=SimpleNamespace(
-                utc_ms=NOW - ago,
-                applied=10,
-                storage_alarms=(),
-                blobs_complete_index=9,
-                unsynced=0,
-                version="1",
-            ),
-        )
+        int(name[1:]): SimpleNamespace(received_ms=NOW - ago, status=replace(status, utc_ms=NOW - ago))
         for name, ago in ages_ms.items()
     }
     clock = SimpleNamespace(utc_ms=lambda: NOW)
@@ -40,6 +35,11 @@ def leader(**ages_ms: int) -> PeerObserver:
 
 def test_peer_that_lacks_a_submission_is_still_copying() -> None:
     assert not leader(m2=200).merge([])[2].has_all_files
+
+
+def test_peer_that_has_just_joined_with_an_empty_log_is_still_copying() -> None:
+    assert not leader(applied=0, complete=0, m2=200).merge([])[2].has_all_files
+    assert leader(applied=10, complete=10, m2=200).merge([])[2].has_all_files
 
 
 def test_stale_local_observation_does_not_hide_recent_remote_one() -> None:
