@@ -17,6 +17,7 @@ nav:
   - Guides:
       - guides/student.md
       - guides/accessibility.md
+      - guides/languages.md
       - guides/instructor.md
       - guides/running-a-class.md
       - guides/gradebook.md

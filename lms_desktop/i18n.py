@@ -22,7 +22,16 @@ SOURCE_LANGUAGE = "en"
 """The language of the message IDs, which needs no catalogue."""
 
 
-_LANGUAGES = MappingProxyType({"en": "English", "fr": "Français"})
+_LANGUAGES = MappingProxyType(
+    {
+        "en": "English",
+        "es": "Español",
+        "fr": "Français",
+        "pt_BR": "Português (Brasil)",
+        "ar": "العربية",
+        "hi": "हिन्दी",
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +61,12 @@ def N_(message: str) -> str:  # noqa: N802 - gettext convention
 def available_languages() -> MappingProxyType[str, str]:
     """Return the native names of the supported languages, keyed by language tag."""
     return _LANGUAGES
+
+
+def find_language(tag: str) -> str | None:
+    """Return the supported language for a tag or locale name, such as "pt_BR" for "pt-AO", or None."""
+    primary = re.split(r"[-_.@]", tag.strip(), maxsplit=1)[0].lower()
+    return next((each for each in _LANGUAGES if each.partition("_")[0] == primary), None)
 
 
 def current_language() -> str:
@@ -134,8 +149,7 @@ def set_language(tag: str) -> str:
         FileNotFoundError: The catalogue is missing from the installation.
     """
     global _active
-    primary = re.split(r"[-_.@]", tag.strip(), maxsplit=1)[0].lower()
-    chosen = primary if primary in _LANGUAGES else SOURCE_LANGUAGE
+    chosen = find_language(tag) or SOURCE_LANGUAGE
     catalogue = gettext.NullTranslations()
     if chosen != SOURCE_LANGUAGE:
         with resource("translations", chosen, "LC_MESSAGES", "messages.mo").open("rb") as file:

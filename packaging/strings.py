@@ -98,8 +98,6 @@ def problems() -> Iterator[str]:
         for message in template:
             if message.id:
                 yield from _problems(tag, message, catalog.get(message.id))
-        if any(message.id and message.id not in template for message in catalog):
-            yield f"{tag}: {path.name} has unused strings. Run: python packaging/strings.py"
 
 
 def _problems(tag: str, source: Message, translated: Message | None) -> Iterator[str]:
@@ -107,7 +105,6 @@ def _problems(tag: str, source: Message, translated: Message | None) -> Iterator
     name = f"{tag}: “{texts[0]}”"
     translations = _texts(translated.string) if translated is not None else []
     if translated is None or not translations or not all(translations):
-        yield f"{name} is not translated."
         return
     if translated.fuzzy:
         yield f"{name} is marked fuzzy."

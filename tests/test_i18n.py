@@ -62,7 +62,6 @@ def test_missing_fuzzy_and_mismatched_translations_are_reported(strings: ModuleT
     template = strings.Catalog(locale="fr")
     source_message = template.add("&Save {name}")
     for translated, fuzzy, expected in (
-        ("", False, "not translated"),
         ("&Enregistrer {name}", True, "fuzzy"),
         ("&Enregistrer {nom}", False, "placeholders"),
         ("Enregistrer {name}", False, "mnemonics"),

@@ -146,7 +146,7 @@ def _installed_files() -> Files:
     files |= {name: resource(name).read_bytes() for name in PARSER_SCRIPTS}
     files["licences/mathjax.txt"] = resource("mathjax", "LICENSE").read_bytes()
     files["messages.js"] = _translate_messages()
-    locales = {"root", *available_languages()}
+    locales = {"root", *available_languages(), *(tag.partition("_")[0] for tag in available_languages())}
     for library in _LIBRARIES:
         for path in importlib.metadata.files(library) or ():
             is_other_locale = path.match("locale-data/*.dat") and path.stem not in locales

@@ -12,6 +12,7 @@ import os
 import tempfile
 from pathlib import Path
 
+from tests.screens.languages import PSEUDO, use_language
 from tests.screens.paper_pile import paper_pile_screens
 from tests.screens.paper_printing import paper_printing_screens
 from tests.screens.plan import plan_screens
@@ -559,12 +560,14 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--scale", type=float, default=1.0)
     parser.add_argument("--theme", choices=PALETTES, help="only this theme")
     parser.add_argument("--display", default="x".join(map(str, WINDOW_SIZE)))
+    parser.add_argument("--language", default="en", help=f"a language tag, or {PSEUDO}")
     options = parser.parse_intermixed_args(arguments)
     os.environ["QT_SCALE_FACTOR"] = str(options.scale)
     width, height = (round(int(pixels) / options.scale) for pixels in options.display.split("x"))
     size = (width, height)
     schemes = [options.theme] if options.theme else list(PALETTES)
     app = make_application()
+    use_language(app, options.language)
     loop = QtEventLoop(app)
     asyncio.set_event_loop(loop)
     with loop:
