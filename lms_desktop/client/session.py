@@ -27,6 +27,7 @@ from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
 from lms_desktop.client.pin import PinLock
 from lms_desktop.i18n import _
+from lms_desktop.locales import get_locale
 from lms_desktop.protocol.local import (
     MAX_BATCH_COMMANDS,
     AdminRequest,
@@ -90,6 +91,7 @@ class School:
     safety_message: str = ""
     sort_by_surname: bool = True
     rules_version: int = 1
+    locale: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,6 +147,7 @@ class Session:
         self.safety_message = school.safety_message
         self.sort_by_surname = school.sort_by_surname
         self.rules_version = school.rules_version
+        self.school_locale = get_locale(school.locale)
         self.person = person
         self.pinned_device: bytes | None = None
         """The paired device's public key if `link` leads to a gateway, which is not trusted with keys."""
@@ -329,6 +332,7 @@ class Session:
         (row,) = await self.query(get_school)
         self.sort_by_surname = row.sort_by_surname
         self.rules_version = row.rules_version
+        self.school_locale = get_locale(row.locale)
         self.school = row.name
         self.zone = row.zone
         self.student_pins = row.student_pins

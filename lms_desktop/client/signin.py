@@ -231,4 +231,5 @@ async def load_school(link: Link) -> School:
         rows[0].safety_message,
         rows[0].sort_by_surname,
         rows[0].rules_version,
+        rows[0].locale,
     )

@@ -38,7 +38,7 @@ SITE_VARIABLE: Final = "LMS_DESKTOP_WEB_SITE"
 _PACKAGE: Final = Path(__file__).parents[1]
 _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|import_export|node|tutor|views)/")
 _LIBRARIES: Final = ("babel", "markdown-it-py", "mdurl", "pathspec", "tzdata", "webvtt-py")
-_RESOURCES: Final = ("translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
+_RESOURCES: Final = ("locales.tsv", "translations/*/*/messages.mo", "tutor/*.txt", "words.txt")
 _MESSAGES: Final = {
     "loading": N_("Loading ... The first visit takes longer."),
     "crashed": N_("This page could not start. Check your connection and reload it, or update your browser."),

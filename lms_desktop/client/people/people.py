@@ -329,8 +329,9 @@ async def edit_school(
     student_pins: bool,
     safety_message: str,
     sort_by_surname: bool = True,
+    locale: str | None = None,
 ) -> WriteResult:
-    """Update the school's settings. See `SchoolEdit` for the fields.
+    """Update the school's settings. See `SchoolEdit` for the fields. Without `locale`, it stays as it is.
 
     Due dates are absolute instants, so a new time zone changes only how they are displayed.
 
@@ -343,8 +344,12 @@ async def edit_school(
             _("“{zone}” is not a valid time zone.").format(zone=zone),
             hint=_("Choose one from the list, such as Europe/Paris."),
         )
+    if locale is None:
+        locale = session.school_locale.tag
     sent = await session.send(
-        SchoolEdit(" ".join(name.split()), zone, student_pins, safety_message.strip(), sort_by_surname),
+        SchoolEdit(
+            " ".join(name.split()), zone, student_pins, safety_message.strip(), sort_by_surname, locale
+        ),
         label=_("School settings"),
     )
     await session.refresh_settings()

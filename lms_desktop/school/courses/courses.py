@@ -12,6 +12,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from lms_desktop.i18n import N_
+from lms_desktop.locales import NO_LOCALE, Locale, LocaleTag, get_locale
 from lms_desktop.school import limits
 from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -46,7 +47,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.primitives import is_valid_encryption_key
-from lms_desktop.wire import Record
+from lms_desktop.wire import Record, Since
 
 Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
@@ -79,12 +80,18 @@ class KeyGeneration(Record):
 
 
 class Course(Record):
-    """The details of a course. ``colour`` indexes the app's course colours; None lets the app choose."""
+    """The details of a course.
+
+    Attributes:
+        colour: Indexes the app's course colours. None lets the app choose.
+        locale: Its language and region, or "" for the school's. Read `CourseRow.locale` instead.
+    """
 
     title: Title
     code: Annotated[str, single_line(limits.MAX_COURSE_CODE_LENGTH, allow_empty=True), Erasable("")]
     description: Text
     colour: Annotated[int, Meta(ge=0, lt=limits.COURSE_COLOURS)] | None = None
+    locale: Annotated[LocaleTag, Since(2)] = ""
 
 
 class CourseCreate(Command):
@@ -631,6 +638,12 @@ class CourseRow(Row):
     students: int
     materials: int
     assignments: int
+    school_locale: Annotated[str, Since(2)] = ""
+
+    @property
+    def locale(self) -> Locale:
+        """The course's language and region, or else the school's, or else `NO_LOCALE`."""
+        return get_locale(self.content.locale or self.school_locale)
 
     @property
     def teaches(self) -> bool:
@@ -702,7 +715,7 @@ class StaffWrappedKeyRow(Row):
 
 
 _COURSES = """
-SELECT c.*, r.content,
+SELECT c.*, r.content, (SELECT locale FROM school_settings) AS school_locale,
     EXISTS (SELECT 1 FROM school_staff s
         WHERE s.course = c.course AND s.person = :person AND s."group" = 0) AS is_staff,
     EXISTS (SELECT 1 FROM school_staff s
@@ -742,6 +755,11 @@ def list_courses(db: Database, person: int, former: bool = False) -> list[Course
     return fetch_rows(
         CourseRow, db.execute(_COURSES + _VISIBLE_TO_PERSON, {"person": person, "former": former})
     )
+
+
+def course_locale(db: Database, course: int) -> Locale:
+    """Return `CourseRow.locale`, or `NO_LOCALE` if there is no such course."""
+    return next((row.locale for row in get_course(db, course, 0)), NO_LOCALE)
 
 
 @query(remote=_OWN_COURSES)

@@ -5,6 +5,7 @@ from typing import Annotated, Final
 from msgspec import Meta
 
 from lms_desktop.i18n import N_
+from lms_desktop.locales import LocaleTag
 from lms_desktop.school import limits, rules
 from lms_desktop.school.machines.machines import (
     MachineRegistration,
@@ -54,7 +55,7 @@ from lms_desktop.school.schema import (
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.genesis import FirstMachine, Genesis
 from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
-from lms_desktop.wire import InvalidDataError, WireError, decode
+from lms_desktop.wire import InvalidDataError, Since, WireError, decode
 
 
 class Void(Command):
@@ -100,6 +101,7 @@ class SchoolEdit(Command):
         student_pins: Students may unlock their session with a PIN.
         safety_message: Shown to a student who tells the tutor about harm or danger. If empty,
             `DEFAULT_SAFETY_MESSAGE` is used.
+        locale: The language and region of courses that have none of their own.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -109,6 +111,7 @@ class SchoolEdit(Command):
     student_pins: bool = False
     safety_message: Annotated[str, multiline(limits.MAX_SAFETY_MESSAGE_LENGTH)] = ""
     sort_by_surname: bool = True
+    locale: Annotated[LocaleTag, Since(2)] = ""
 
 
 DEFAULT_SAFETY_MESSAGE: Final = N_(
@@ -163,6 +166,7 @@ CREATE TABLE IF NOT EXISTS school_settings (
     student_pins INTEGER NOT NULL,
     awaits_roster INTEGER NOT NULL DEFAULT 0,
     sort_by_surname INTEGER NOT NULL DEFAULT 1,
+    locale TEXT NOT NULL DEFAULT '',
     safety_message TEXT NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_epochs (
@@ -266,7 +270,11 @@ def _apply_school_edit(db: Database, command: SchoolEdit, ctx: CommandContext) -
         effects,
     )
     subject = f"“{command.name}” ({command.zone})"
-    return RuleResult(effects, Changes.SCHOOL, subject=subject, count=audit_variant)
+    if command.locale == get_school(db)[0].locale:
+        return RuleResult(effects, Changes.SCHOOL, subject=subject, count=audit_variant)
+    db.execute("UPDATE school_settings SET locale = ?", (command.locale,))
+    changes = Changes.SCHOOL | Changes.COURSES
+    return RuleResult((*effects, command.locale), changes, subject=subject, count=audit_variant)
 
 
 def get_safety_message(db: Database) -> str:
@@ -457,6 +465,7 @@ class SchoolRow(Row):
     awaits_roster: bool
     rules_version: int
     epoch: int
+    locale: Annotated[str, Since(2)] = ""
 
 
 class ClockCorrectionRow(Row):
