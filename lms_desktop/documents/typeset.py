@@ -16,7 +16,6 @@ from PySide6.QtCore import QIODevice, QMarginsF, QPointF, QRectF, Qt
 from PySide6.QtGui import (
     QColor,
     QFont,
-    QFontDatabase,
     QFontMetricsF,
     QGuiApplication,
     QPageLayout,
@@ -27,7 +26,7 @@ from PySide6.QtGui import (
     QTextOption,
 )
 
-from lms_desktop.resources import resource
+from lms_desktop.documents.fonts import TEXT_FONTS, load_bundled_fonts
 
 MAX_PAGES = 1_000
 DPI = 300
@@ -38,8 +37,7 @@ CODE_FONT_PT = 9.0
 LEADING = 1.25  # multiple of the font height
 MAX_LAYOUT_CHARS = 4_000  # Qt's layout time is superlinear in the line length
 NOTE_BACKGROUND = "#fff1b8"
-TEXT_FONTS = ("DejaVu Sans",)
-CODE_FONTS = ("DejaVu Sans Mono",)
+CODE_FONTS = ("DejaVu Sans Mono", *TEXT_FONTS)
 BIDI_CONTROLS = (*range(0x202A, 0x202F), *range(0x2066, 0x206A), 0x200E, 0x200F)
 _GLYPHLESS_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Zs", "Zl", "Zp", "Mn", "Me", "Mc"})
 
@@ -55,17 +53,8 @@ def init_headless_qt() -> QGuiApplication:
         os.environ["QT_QPA_PLATFORM"] = "offscreen"
     os.environ["QT_LOGGING_RULES"] = "*=false"
     app = QGuiApplication(["lms-desktop"])
-    for name in ("DejaVuSans", "DejaVuSansMono"):
-        QFontDatabase.addApplicationFont(str(resource("fonts", f"{name}.ttf")))
+    load_bundled_fonts()
     return app
-
-
-@cache
-def load_fonts(*names: str) -> None:
-    """Call `init_headless_qt`, and load further files of `resources/fonts`."""
-    init_headless_qt()
-    for name in names:
-        QFontDatabase.addApplicationFont(str(resource("fonts", name)))
 
 
 def create_pdf_writer(output: Path | QIODevice, title: str) -> QPdfWriter:

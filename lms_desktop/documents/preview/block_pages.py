@@ -7,14 +7,14 @@ libraries. The A4 pages have margins that also leave everything on Letter paper.
 from PySide6.QtCore import QBuffer, QIODevice, QRectF, QSizeF, Qt
 from PySide6.QtGui import QFont, QPainter, QPdfWriter, QTextDocument, QTextOption
 
+from lms_desktop.documents.fonts import TEXT_FONTS
 from lms_desktop.documents.preview.messages import BlockPages, BlockPagesRequest
 from lms_desktop.documents.typeset import (
     DPI,
     FOOTER_MM,
-    TEXT_FONTS,
     create_pdf_writer,
     find_missing_glyphs,
-    load_fonts,
+    init_headless_qt,
 )
 
 FONT_PT = 9.5
@@ -24,7 +24,7 @@ GAP = round(2.5 / 25.4 * DPI)
 
 def render_blocks(request: BlockPagesRequest) -> BlockPages:
     """Return the PDF, unless a character has no font. Only a block that is taller than a page is split."""
-    load_fonts("DejaVuSans-Bold.ttf", "NotoSansDevanagari-Regular.ttf")
+    init_headless_qt()
     buffer = QBuffer()
     buffer.open(QIODevice.OpenModeFlag.WriteOnly)
     writer = create_pdf_writer(buffer, request.title)
@@ -48,7 +48,7 @@ def render_blocks(request: BlockPagesRequest) -> BlockPages:
 
 
 def _font(size: float) -> QFont:
-    font = QFont([*TEXT_FONTS, "Noto Sans Devanagari"])
+    font = QFont(TEXT_FONTS)
     font.setPointSizeF(size)
     return font
 

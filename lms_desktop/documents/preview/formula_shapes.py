@@ -11,7 +11,8 @@ from xml.etree.ElementTree import Element
 from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QFont, QPainterPath, QPainterPathStroker, QTransform
 
-from lms_desktop.documents.typeset import TEXT_FONTS, find_missing_glyphs
+from lms_desktop.documents.fonts import TEXT_FONTS
+from lms_desktop.documents.typeset import find_missing_glyphs
 from lms_desktop.text.mathml import FormulaError
 
 UNITS_PER_EM: Final = 1_000
@@ -51,7 +52,7 @@ def view_box(svg: Element) -> QRectF:
 
 def text_font() -> QFont:
     """Return the font for scripts that MathJax's font lacks. Qt falls back to the system's fonts."""
-    font = QFont([*TEXT_FONTS, "Noto Sans Devanagari"])
+    font = QFont(TEXT_FONTS)
     font.setPixelSize(_TEXT_SIZE)
     return font
 

@@ -19,7 +19,7 @@ from lms_desktop.documents.preview.formula_shapes import (
     text_outline,
     view_box,
 )
-from lms_desktop.documents.typeset import load_fonts
+from lms_desktop.documents.typeset import init_headless_qt
 from lms_desktop.resources import resource
 from lms_desktop.text.mathjax import load_function, read_reply
 from lms_desktop.text.mathml import FormulaError
@@ -47,7 +47,7 @@ def lay_out_formula(formula: Formula) -> Element:
 
 @cache
 def _layout_engine() -> Callable[..., str]:
-    load_fonts("NotoSansDevanagari-Regular.ttf")
+    init_headless_qt()
     scripts = ("mathjax/output/svg.js", "mathjax/font.js", "formulas/layout.js")
     return load_function("mathmlToSvg", *scripts, readFontFile=_read_font_file, measureText=_measure_text)
 

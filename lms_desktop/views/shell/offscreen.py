@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from PySide6.QtCore import QBuffer, QCoreApplication, QEvent
-from PySide6.QtGui import QFontDatabase, QPixmap
+from PySide6.QtGui import QPixmap
 from PySide6.QtWidgets import QLabel, QLineEdit, QPlainTextEdit, QTableView, QTextEdit, QWidget
 
 from lms_desktop.client.errors import ClientError
@@ -19,7 +19,6 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import Exchange
-from lms_desktop.resources import resource
 from lms_desktop.views.screen.chat_state import TutorChat
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.event_loop import QtEventLoop
@@ -43,8 +42,6 @@ def run_offscreen(work: Callable[[], Coroutine[Any, Any, None]], signals: Sequen
     """
     os.environ |= {"QT_QPA_PLATFORM": "offscreen", "QT_SCALE_FACTOR": "1"}
     app = make_application()
-    for name in ("DejaVuSans", "DejaVuSansMono"):  # fallbacks: a server may have no fonts at all
-        QFontDatabase.addApplicationFont(str(resource("fonts", f"{name}.ttf")))
     apply_language(app, "")
     theme.apply("light")
 

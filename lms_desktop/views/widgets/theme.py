@@ -14,15 +14,16 @@ from functools import lru_cache
 from string import Template
 
 from PySide6.QtCore import QObject, Qt, Signal
-from PySide6.QtGui import QColor, QFont, QFontDatabase, QPalette
+from PySide6.QtGui import QColor, QFont, QPalette
 from PySide6.QtWidgets import QApplication, QWidget
 
+from lms_desktop.documents.fonts import TEXT_FONTS, load_bundled_fonts
 from lms_desktop.i18n import N_
 from lms_desktop.resources import resource
 from lms_desktop.views.widgets.mnemonics import MnemonicStyle
 
 POINT_SIZE = 10.5
-FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter")
+FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter", *TEXT_FONTS)
 """System UI fonts come first. The bundled Inter is for Linux, which has no dependable default."""
 IMAGE_HTML = '<img src="{name}" alt="{text}" style="max-width: 100%">'
 FORMULA_HTML = '<img src="{name}" alt="{text}" style="vertical-align: middle">'
@@ -185,8 +186,7 @@ def make_application() -> QApplication:
     app = QApplication(["lms-desktop"])
     app.setStyle(MnemonicStyle(app))
     app.setQuitOnLastWindowClosed(False)
-    for weight in ("Regular", "Medium", "SemiBold"):
-        QFontDatabase.addApplicationFont(str(resource("fonts", f"Inter-{weight}.otf")))
+    load_bundled_fonts()
     font = QFont()
     font.setFamilies(FONTS)
     font.setPointSizeF(POINT_SIZE)

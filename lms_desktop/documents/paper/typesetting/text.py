@@ -27,6 +27,7 @@ from PySide6.QtGui import (
 from lms_desktop.assessment.prompts import ItemImage
 from lms_desktop.assessment.text import item_html
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
+from lms_desktop.documents.fonts import TEXT_FONTS
 from lms_desktop.documents.images import FORMATS, normalize_image
 from lms_desktop.documents.paper.typesetting.pieces import MM, PT, Piece, PlacedContent, TextSlice
 from lms_desktop.documents.preview.content import AttachedImage, CodeBlock, Embed, Formula, Markup, is_svg
@@ -34,7 +35,7 @@ from lms_desktop.documents.preview.formulas import typeset_formula
 from lms_desktop.documents.preview.image_render import open_image
 from lms_desktop.documents.preview.sanitizer import render_html
 from lms_desktop.documents.preview.svg import rasterize_svg
-from lms_desktop.documents.typeset import TEXT_FONTS, find_missing_glyphs, load_fonts
+from lms_desktop.documents.typeset import find_missing_glyphs, init_headless_qt
 from lms_desktop.i18n import _
 
 BODY_SIZE: Final = 10 * PT
@@ -140,9 +141,7 @@ class TextLayouts:
     """Lays out and caches the texts of one print run."""
 
     def __init__(self) -> None:
-        load_fonts(
-            "DejaVuSans-Bold.ttf", "NotoSansDevanagari-Regular.ttf", "Inter-Regular.otf", "Inter-SemiBold.otf"
-        )
+        init_headless_qt()
         self.warnings: dict[str, None] = {}
         self._pictures: dict[str | Formula, _Picture | None] = {}
         self._resources: dict[int, QPixmap] = {}
@@ -235,7 +234,7 @@ class TextLayouts:
 
 def print_font(size: int) -> QFont:
     """Return the font of printed tests. `size` is in tenths of a point."""
-    font = QFont(["Inter", *TEXT_FONTS, "Noto Sans Devanagari"])
+    font = QFont(["Inter", *TEXT_FONTS])
     font.setPixelSize(size)
     font.setHintingPreference(QFont.HintingPreference.PreferNoHinting)
     font.setFeature(QFont.Tag("calt"), 0)  # Inter would turn "->" into an arrow, and "3x9" into a product

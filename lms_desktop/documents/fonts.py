@@ -1,0 +1,14 @@
+"""The bundled fonts, which let windows and PDFs show text on a computer that has no fonts of its own."""
+
+from PySide6.QtGui import QFontDatabase
+
+from lms_desktop.resources import resource
+
+TEXT_FONTS = ("DejaVu Sans", "Noto Sans Devanagari")
+"""Together they cover Latin, Greek, Cyrillic, Arabic, Hebrew and Devanagari, in regular and bold."""
+
+
+def load_bundled_fonts() -> None:
+    """Make every font of `resources/fonts` available to Qt. The application must exist."""
+    for path in sorted(resource("fonts").glob("*.[ot]tf")):
+        QFontDatabase.addApplicationFont(str(path))
