@@ -4,7 +4,6 @@ Decryption and matching happen in the user's own app, so queries never leave the
 """
 
 import asyncio
-import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -27,6 +26,7 @@ from lms_desktop.school.messages.threads import (
 )
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.submissions.submission_status import list_student_statuses
+from lms_desktop.text.folding import FoldedText, fold_text
 from lms_desktop.text.tex_text import replace_tex
 
 MAX_RESULTS = 50
@@ -116,7 +116,7 @@ def index_entries(entries: Sequence[SearchEntry]) -> tuple[IndexedEntry, ...]:
         for entry in entries
     ]
     return tuple(
-        IndexedEntry(entry, normalize_text(entry.title), normalize_text(f"{entry.text} {entry.course_title}"))
+        IndexedEntry(entry, fold_text(entry.title), fold_text(f"{entry.text} {entry.course_title}"))
         for entry in entries
     )
 
@@ -129,7 +129,7 @@ def find_matches(
     Results are ranked by the number of terms in the title, then by whether the first term begins the title or
     one of its words.
     """
-    terms = normalize_text(query[:MAX_QUERY_CHARS]).split()
+    terms = fold_text(query[:MAX_QUERY_CHARS]).split()
     if not terms:
         return ()
     scored = []
@@ -147,19 +147,13 @@ def find_matches(
     )
 
 
-def normalize_text(text: str) -> str:
-    """Casefold text, strip its accents and expand its ligatures (Unicode NFKD)."""
-    decomposed = unicodedata.normalize("NFKD", text.casefold())
-    return "".join(char for char in decomposed if not unicodedata.combining(char))
-
-
 def _excerpt(text: str, term: str) -> str:
     """Return one line of context around the first occurrence of `term`."""
     line = " ".join(text.split())
-    index = normalize_text(line).find(term)
-    if index < 0:
+    match = FoldedText(line).find(term)
+    if match is None:
         return ""
-    start = max(0, min(index, len(line)) - EXCERPT_CHARS // 3)
+    start = max(0, match[0] - EXCERPT_CHARS // 3)
     snippet = line[start : start + EXCERPT_CHARS].strip()
     return ("… " if start else "") + snippet + (" …" if start + EXCERPT_CHARS < len(line) else "")
 

@@ -1,9 +1,11 @@
-"""Finds queries and quotes in text, ignoring case, line breaks, hyphens and ligatures."""
+"""Finds queries and quotes in text, ignoring case, accents, line breaks, hyphens and ligatures."""
 
 from __future__ import annotations
 
 import unicodedata
 from collections.abc import Iterator
+
+from lms_desktop.text.folding import fold_text
 
 MIN_PARTIAL_MATCH_CHARS = 24
 _QUOTE_MARKUP = "\\`|*_^()$•◦▪‣⁃●○■□➢✓"  # added or replaced when a quote is formatted as Markdown
@@ -42,12 +44,17 @@ def utf16_offset(text: str, offset: int) -> int:
     return len(text[:offset].encode("utf-16-le")) // 2
 
 
+def string_offset(text: str, position: int) -> int:
+    """Convert a UTF-16 offset from Qt to a Python string offset."""
+    return len(text.encode("utf-16-le")[: 2 * position].decode("utf-16-le", "ignore"))
+
+
 def _normalize(text: str, space: str = "", ignored: str = "") -> tuple[str, list[int]]:
     """Return normalised text and each character's original offset. Runs of whitespace become `space`."""
     chars: list[str] = []
     offsets: list[int] = []
     for offset, char in enumerate(text):
-        for part in unicodedata.normalize("NFKC", char).casefold():
+        for part in fold_text(char):
             if part.isspace():
                 part = space if chars and chars[-1] != space else ""
             elif part in ignored or unicodedata.category(part) in ("Pd", "Cc", "Cf", "Cn", "Co"):

@@ -10,9 +10,9 @@ from lms_desktop.client.search import (
     build_index,
     find_matches,
     index_entries,
-    normalize_text,
 )
 from lms_desktop.school.people.people import Role
+from lms_desktop.text.folding import fold_text
 from tests.client.fake_session import FakeSession
 from tests.school.world import Classroom
 
@@ -26,7 +26,7 @@ def titles(query: str, *entries: SearchEntry) -> list[str]:
 
 
 def test_case_accents_and_ligatures_make_no_difference() -> None:
-    assert normalize_text("ÜBUNG ﬁn Straße") == normalize_text("ubung fin STRASSE")
+    assert fold_text("ÜBUNG ﬁn Straße") == fold_text("ubung fin STRASSE")
     assert titles("ubung", entry("Große Übung")) == ["Große Übung"]
     assert titles("ΑΛΓ", entry("Αλγόριθμοι")) == ["Αλγόριθμοι"]
     assert titles("בדיקה", entry("בדיקה 1")) == ["בדיקה 1"]

@@ -13,6 +13,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.grading.comment_bank import BankComment
 from lms_desktop.school.records import RecordDelete, list_records
+from lms_desktop.text.folding import fold_text
 
 MAX_COMMENT_CHARS = 2_000
 
@@ -33,7 +34,7 @@ async def list_comments(session: Session, *, course: int) -> tuple[Comment, ...]
         Comment(record.row.item, record.content.text, record.content.points, record.row.author_name)
         for record in await load_records(session, BankComment, course=course, skip_locked=True)
     ]
-    return tuple(sorted(comments, key=lambda comment: comment.text.casefold()))
+    return tuple(sorted(comments, key=lambda comment: fold_text(comment.text)))
 
 
 async def save_comment(
@@ -75,11 +76,11 @@ async def delete_comment(session: Session, *, course: int, comment: int) -> Writ
 
 
 def search_comments(comments: tuple[Comment, ...], query: str) -> tuple[Comment, ...]:
-    """Return the comments that contain every word of `query`, ignoring case. Prefix matches come first."""
-    terms = query.casefold().split()
-    hits = [comment for comment in comments if all(word in comment.text.casefold() for word in terms)]
+    """Return the comments that contain every word of `query`, once folded. Prefix matches come first."""
+    terms = fold_text(query).split()
+    hits = [comment for comment in comments if all(word in fold_text(comment.text) for word in terms)]
     prefix = " ".join(terms)
-    return tuple(sorted(hits, key=lambda comment: not comment.text.casefold().startswith(prefix)))
+    return tuple(sorted(hits, key=lambda comment: not fold_text(comment.text).startswith(prefix)))
 
 
 def apply_points_adjustment(current: int | None, adjustment: int | None, maximum: int) -> int | None:

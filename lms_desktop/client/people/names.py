@@ -1,20 +1,16 @@
 """The alphabetical order of people's names."""
 
 import re
-import unicodedata
 
 from lms_desktop.school.limits import MAX_NAME_LENGTH
+from lms_desktop.text.folding import fold_text
 
-_LETTERS = str.maketrans(
-    {"ø": "o", "æ": "ae", "œ": "oe", "đ": "d", "ð": "d", "ł": "l", "þ": "th", "\u0131": "i"}
-)
 _SUFFIX = re.compile(r",? (Jr\.?|Sr\.?|II|III|IV)$")
 
 
 def fold_name(text: str) -> str:
     """Remove differences of case, accents and apostrophes."""
-    folded = unicodedata.normalize("NFKD", text.casefold())
-    return re.sub("[\u0300-\u036f'\u2019]", "", folded.translate(_LETTERS))
+    return fold_text(text).replace("'", "")
 
 
 def surname_of(name: str, surname: str = "") -> str:

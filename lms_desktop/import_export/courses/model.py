@@ -19,6 +19,7 @@ from lms_desktop.school.courses.materials import Link, PageText
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.school.schema import Title
+from lms_desktop.text.folding import fold_text
 from lms_desktop.wire import Number, values_since
 
 MAX_ITEMS: Final = 5_000
@@ -187,8 +188,8 @@ class ImportChoice(Struct, frozen=True):
 
     def matches(self, search: str) -> bool:
         """Return whether its group and title have each word of `search`."""
-        text = f"{self.group} {self.title}".casefold()
-        return all(word in text for word in search.casefold().split())
+        text = fold_text(f"{self.group} {self.title}")
+        return all(word in text for word in fold_text(search).split())
 
 
 class ImportChoices(Struct, frozen=True, tag=True):

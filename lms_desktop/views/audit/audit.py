@@ -14,6 +14,7 @@ from lms_desktop.school.audit.audit import AuditFilter, AuditRow
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.rules import is_erasable
+from lms_desktop.text.folding import fold_text, matches_query
 from lms_desktop.views.audit.erasure import EraseEntryDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox, wrap_layout
@@ -116,7 +117,7 @@ class AuditPage(Page):
     async def _load_people(self) -> None:
         accounts = await people_api.list_accounts(self.session)
         self._people = {f"{person.name} ({person.username})": person.person for person in accounts}
-        completer = make_completer(sorted(self._people, key=str.casefold), self.person)
+        completer = make_completer(sorted(self._people, key=fold_text), self.person)
         completer.activated.connect(lambda _text: self._on_person_edited())
         self.person.setCompleter(completer)
         if self._person:
@@ -171,7 +172,7 @@ class AuditPage(Page):
             self._go_to_first_page()
 
     def _find_matches(self, text: str) -> list[str]:
-        return [name for name in self._people if text.casefold() in name.casefold()]
+        return [name for name in self._people if matches_query(name, text)]
 
     def _go_older(self) -> None:
         if self._next_cursor is not None:

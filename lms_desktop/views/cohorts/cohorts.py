@@ -16,6 +16,7 @@ from lms_desktop.school.cohorts.cohorts import CohortRow, EnrolmentRow, list_coh
 from lms_desktop.school.courses.courses import list_courses
 from lms_desktop.school.people.people import list_people
 from lms_desktop.school.report_cards.tutor_groups import TutorGroupRow, TutorGroupSet, list_tutor_groups
+from lms_desktop.text.folding import matches_query
 from lms_desktop.views.cohorts.tutor_group import TutorGroupDialog
 from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -82,8 +83,8 @@ class _CohortListDialog(Dialog):
         self._filter()
 
     def _filter(self) -> None:
-        text = self._search.text().casefold()
-        self.table.set_rows([row for row in self._cohorts if text in row.title.casefold()])
+        text = self._search.text()
+        self.table.set_rows([row for row in self._cohorts if matches_query(row.title, text)])
         self.table.row_selected.emit(self.table.selected_row())
 
 

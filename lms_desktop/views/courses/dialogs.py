@@ -26,6 +26,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course, CourseRow, GroupRow
+from lms_desktop.text.folding import matches_query
 from lms_desktop.views.courses.form_dialog import FormDialog, format_save_label
 from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -136,7 +137,7 @@ class _CohortPicker(CheckList):
     def filter(self, text: str) -> None:
         """Show only the classes whose name contains `text`."""
         for row, cohort in enumerate(self._cohorts):
-            self.setRowHidden(row, text.strip().casefold() not in cohort.title.casefold())
+            self.setRowHidden(row, not matches_query(cohort.title, text))
 
     def selected_members(self) -> set[int]:
         """Return the IDs of everyone in the ticked classes."""

@@ -7,8 +7,8 @@ from PySide6.QtCore import QEvent, QObject, Qt, Signal
 from PySide6.QtGui import QKeyEvent
 from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 
-from lms_desktop.client.search import normalize_text
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import button, named, plain_tooltip, relabel, vbox
 from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.icons import icon
@@ -34,16 +34,16 @@ def match_students(choices: Sequence[StudentChoice], text: str) -> list[StudentC
     Those with a name that starts with it come first, and among them those without pages. The whole class
     keeps its order, so that nobody moves under the pointer.
     """
-    terms = normalize_text(text).split()
+    terms = fold_text(text).split()
     if not terms:
         return list(choices)
 
     def rank(choice: StudentChoice) -> tuple[bool, bool]:
-        words = normalize_text(choice.name).split()
+        words = fold_text(choice.name).split()
         is_prefix = all(any(word.startswith(term) for word in words) for term in terms)
         return not is_prefix, choice.has_pages
 
-    matches = (choice for choice in choices if all(term in normalize_text(choice.name) for term in terms))
+    matches = (choice for choice in choices if all(term in fold_text(choice.name) for term in terms))
     return sorted(matches, key=rank)
 
 

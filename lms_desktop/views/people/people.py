@@ -23,6 +23,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import AccountRow
+from lms_desktop.text.folding import matches_query
 from lms_desktop.views.audit.erasure import ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.home_access.devices import DevicesDialog
@@ -177,12 +178,12 @@ class PeoplePage(Page):
         return ", ".join(self._classes[person.person])
 
     def _filter(self) -> None:
-        query = self.search.text().casefold()
+        query = self.search.text()
         self.table.set_rows(
             [
                 item
                 for item in self._accounts
-                if query in f"{item.name} {item.username} {self._format_classes(item)}".casefold()
+                if matches_query(f"{item.name} {item.username} {self._format_classes(item)}", query)
             ]
         )
 

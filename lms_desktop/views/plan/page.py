@@ -30,6 +30,7 @@ from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.school.courses.plan_items import ItemKind, list_completions
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.text.folding import fold_text
 from lms_desktop.views.courses.dialogs import EnrolDialog
 from lms_desktop.views.plan.actions import PlanActions
 from lms_desktop.views.plan.intro import PlanIntro
@@ -213,7 +214,7 @@ class PlanPage(Page):
         self.list.view.scroll_to(None)
 
     def _matches(self, words: Sequence[str], name: str, item: PlanItem) -> bool:
-        text = f"{item.title} {(self.plan.find(item.section) or item).title}".casefold()
+        text = fold_text(f"{item.title} {(self.plan.find(item.section) or item).title}")
         return _FILTERS[name](item) and all(word in text for word in words)
 
     # Loading
@@ -301,7 +302,7 @@ class PlanPage(Page):
             self._index_timer.start()
 
     def _show(self) -> None:
-        words = self._search.text().casefold().split()
+        words = fold_text(self._search.text()).split()
         name = self._filter.currentData()
         self.list.show_plan(
             self._labels,

@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 from lms_desktop.client import search as api
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.text.folding import fold_text
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
@@ -96,10 +97,8 @@ class PaletteDialog(Dialog):
 
     def _update_results(self) -> None:
         query = self.field.text()
-        terms = api.normalize_text(query).split()
-        choices = [
-            page for page in self._pages if all(word in api.normalize_text(page.title) for word in terms)
-        ]
+        terms = fold_text(query).split()
+        choices = [page for page in self._pages if all(word in fold_text(page.title) for word in terms)]
         matches = api.find_matches(self._entries, query)
         choices += [to_palette_item(match, self._session.person.role) for match in matches]
         previous = self.selected

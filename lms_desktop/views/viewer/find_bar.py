@@ -6,13 +6,15 @@ import asyncio
 from typing import cast
 
 from PySide6.QtCore import QEvent, Qt, Signal
-from PySide6.QtGui import QKeyEvent, QTextCursor, QTextDocument
+from PySide6.QtGui import QKeyEvent, QTextCursor
 from PySide6.QtWidgets import QFrame, QLineEdit, QPlainTextEdit, QTextEdit
 
 from lms_desktop.documents.preview.document import PreviewDocument
 from lms_desktop.documents.preview.messages import FindRequest, TextSpan
+from lms_desktop.documents.text_search import string_offset, utf16_offset
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.folding import FoldedText
 from lms_desktop.views.widgets.common import hbox, icon_button, label, named, shortcut
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
@@ -95,6 +97,7 @@ class TextFindBar(_FindBar):
     def __init__(self, area: str, view: QPlainTextEdit | QTextEdit) -> None:
         super().__init__(area)
         self._view = view
+        self._folded = FoldedText("")
         self.closed.connect(view.setFocus)
         shortcut(view, "Ctrl+F", self.open_bar)
 
@@ -107,17 +110,24 @@ class TextFindBar(_FindBar):
 
     def step_match(self, step: int) -> None:
         query = self.field.text()
-        moves = QTextCursor.MoveOperation
-        flags = QTextDocument.FindFlag.FindBackward if step < 0 else QTextDocument.FindFlag(0)
-        previous_cursor = self._view.textCursor()
-        has_match = not query or self._view.find(query, flags)
-        if not has_match:
-            self._view.moveCursor(moves.End if step < 0 else moves.Start)
-            has_match = self._view.find(query, flags)
-        if not has_match:
-            self._view.setTextCursor(previous_cursor)
+        has_match = not query or self._select_match(query, backward=step < 0)
         text = "" if has_match else _("Not found")
         self.set_status(text, text)
+
+    def _select_match(self, query: str, *, backward: bool) -> bool:
+        text = self._view.document().toPlainText()
+        if text != self._folded.text:
+            self._folded = FoldedText(text)
+        cursor = self._view.textCursor()
+        position = cursor.selectionStart() if backward else cursor.selectionEnd()
+        match = self._folded.find(query, string_offset(text, position), backward=backward)
+        if match is None:
+            return False
+        start, end = match
+        cursor.setPosition(utf16_offset(text, start))
+        cursor.setPosition(utf16_offset(text, end), QTextCursor.MoveMode.KeepAnchor)
+        self._view.setTextCursor(cursor)
+        return True
 
 
 class PdfFindBar(_FindBar):

@@ -6,8 +6,17 @@ import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from PySide6.QtCore import QPoint, Qt, QTimeZone, Signal
-from PySide6.QtGui import QDragEnterEvent, QDragLeaveEvent, QDropEvent, QKeyEvent, QPaintEvent, QResizeEvent
+from PySide6.QtCore import QModelIndex, QPersistentModelIndex, QPoint, Qt, QTimeZone, Signal
+from PySide6.QtGui import (
+    QDragEnterEvent,
+    QDragLeaveEvent,
+    QDropEvent,
+    QKeyEvent,
+    QPaintEvent,
+    QResizeEvent,
+    QStandardItem,
+    QStandardItemModel,
+)
 from PySide6.QtWidgets import (
     QComboBox,
     QCompleter,
@@ -23,6 +32,7 @@ from PySide6.QtWidgets import (
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines
+from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import (
     button,
     hbox,
@@ -158,9 +168,29 @@ class DropDown(QComboBox):
         super().showPopup()
 
 
+class _FoldingCompleter(QCompleter):
+    """Compares folded text, and inserts the entry as it is written."""
+
+    def __init__(self, entries: Sequence[str], parent: QWidget) -> None:
+        super().__init__(parent)
+        model = QStandardItemModel(self)
+        for entry in entries:
+            item = QStandardItem(entry)
+            item.setData(fold_text(entry), Qt.ItemDataRole.UserRole)
+            model.appendRow(item)
+        self.setModel(model)
+        self.setCompletionRole(Qt.ItemDataRole.UserRole)
+
+    def splitPath(self, path: str) -> list[str]:
+        return [fold_text(path)]
+
+    def pathFromIndex(self, index: QModelIndex | QPersistentModelIndex) -> str:
+        return index.data() or ""
+
+
 def make_completer(entries: Sequence[str], parent: QWidget) -> QCompleter:
-    """Create a themed completer that matches substrings, ignoring case."""
-    completer = QCompleter(entries, parent)
+    """Create a themed completer that matches substrings, ignoring case and accents."""
+    completer = _FoldingCompleter(entries, parent)
     completer.setFilterMode(Qt.MatchFlag.MatchContains)
     completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
     popup = completer.popup()

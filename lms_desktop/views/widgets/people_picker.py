@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
 
 from lms_desktop.client.files.name_matching import LineMatch, PersonMatcher
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.text.folding import matches_query
 from lms_desktop.views.widgets.check_list import CheckRowDelegate
 from lms_desktop.views.widgets.common import button, hbox, label, named, vbox
 
@@ -141,7 +142,7 @@ class PeoplePicker(QWidget):
             self._select_from_text(text)
             return
         for item in self._items():
-            item.setHidden(text.casefold() not in item.text().casefold())
+            item.setHidden(not matches_query(item.text(), text))
 
     def _select_all(self) -> None:
         self.select_people(item.data(PERSON_ROLE) for item in self._items() if not item.isHidden())

@@ -48,6 +48,7 @@ from PySide6.QtWidgets import (
 )
 
 from lms_desktop.i18n import _
+from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.theme import theme
@@ -247,7 +248,7 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         column, order = self._sorted_by
         if column.presorted:
             return list(reversed(rows) if order == Qt.SortOrder.DescendingOrder else rows)
-        key = column.key or (lambda row: column.text(row).casefold())
+        key = column.key or (lambda row: fold_text(column.text(row)))
         known = self._sort_keys
         ids = list(map(self._identity, rows))
         keys = [known[row_id] if row_id in known else key(row) for row_id, row in zip(ids, rows, strict=True)]

@@ -16,6 +16,7 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES, BankBatch, BankRevision, BankRevisions
 from lms_desktop.school.records import RecordRow
+from lms_desktop.text.folding import fold_text
 from lms_desktop.wire import decode, encode
 
 MAX_BANK_BYTES: Final = 200_000_000
@@ -113,7 +114,7 @@ class ItemBank:
                         key,
                         item,
                         item.title,
-                        " ".join((item.name, item.category, item.text, *item.skills)).casefold(),
+                        fold_text(" ".join((item.name, item.category, item.text, *item.skills))),
                         len(encode(item)),
                     )
                 )

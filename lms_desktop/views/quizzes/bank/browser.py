@@ -13,6 +13,7 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.quizzes.bank.bank import BankQuestion, ItemBank
 from lms_desktop.client.session import WriteResult
 from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.text.folding import fold_text
 from lms_desktop.views.quizzes.items.item_dialog import ItemDialog
 from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.screen.page import PageContext
@@ -89,7 +90,7 @@ class QuestionBrowser(QWidget):
         self._filter()
 
     def _filter(self) -> None:
-        words = self.search.text().casefold().split()
+        words = fold_text(self.search.text()).split()
         category = self.category.currentData()
         rows = tuple(
             row
