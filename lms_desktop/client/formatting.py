@@ -10,6 +10,7 @@ from contextvars import ContextVar
 from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
 from lms_desktop.school import deadlines
 from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
+from lms_desktop.text.folding import fold_digits
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
@@ -174,3 +175,8 @@ def format_availability(availability: deadlines.Availability, now: int, zone: st
     if availability.opens is not None and availability.is_upcoming(now):
         return _("Opens {time}").format(time=format_datetime(availability.opens, zone, now))
     return ""
+
+
+def normalize_username(typed: str) -> str:
+    """Return a username as it is stored: in lower case, with the digits 0 to 9."""
+    return fold_digits(typed).strip().lower()

@@ -18,6 +18,10 @@ class CsvFormatError(ValueError):
     """The CSV file cannot be read. The message is user-facing."""
 
 
+class CsvEncodingError(CsvFormatError):
+    """The file is neither UTF-8 nor UTF-16."""
+
+
 def read_columns(data: bytes, required: str, *optional: str) -> list[tuple[str, ...]]:
     """Extract named columns from a CSV file with a header row.
 
@@ -94,8 +98,8 @@ def _decode(data: bytes, max_bytes: int) -> str:
     try:
         return data.decode(encoding)
     except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise CsvFormatError(
+        line = error.object.count(b"\n", 0, error.start) + 1
+        raise CsvEncodingError(
             _("Line {line} is not UTF-8 text. Save the spreadsheet as “CSV UTF-8” and try again.").format(
                 line=line
             )

@@ -62,6 +62,11 @@ def fold_digits(text: str) -> str:
     return "".join(str(unicodedata.decimal(char, char)) for char in visible)
 
 
+def is_word_character(char: str) -> bool:
+    """Like `str.isalnum`, but also true for combining marks such as Devanagari vowel signs."""
+    return unicodedata.category(char)[0] in "LMN"
+
+
 @lru_cache(20_000)
 def _fold_character(char: str) -> str:
     decomposed = unicodedata.normalize("NFKD", char).casefold()

@@ -8,6 +8,7 @@ from itertools import pairwise
 from typing import Final
 
 from lms_desktop.resources import resource
+from lms_desktop.text.folding import fold_text
 
 CJK_RUN: Final = re.compile("[\u3040-\u9fff]+")  # tokenized as character bigrams
 _LETTERS: Final = r"(?:[^\W\d_]|[\u0900-\u0963\u0980-\u0dff])+"  # includes Indic vowel signs
@@ -22,8 +23,8 @@ def read_resource_lines(name: str) -> tuple[str, ...]:
 
 
 def natural_key(text: str) -> str:
-    """Return a sort key that ignores case, and puts "Unit 2" before "Unit 10"."""
-    return re.sub(r"\d+", lambda number: number[0].zfill(6), text.casefold())
+    """Return a sort key that ignores case and accents, and puts "Unit 2" before "Unit 10"."""
+    return re.sub(r"\d+", lambda number: number[0].zfill(6), fold_text(text))
 
 
 def split_words(text: str) -> list[str]:

@@ -218,7 +218,7 @@ class PeoplePage(Page):
         self.tasks.start(self._preview(path), busy=self._import)
 
     async def _preview(self, path: Path) -> None:
-        tables = await open_roster(path)
+        tables = await open_roster(path, self.session.school_locale.script)
         self._import_dialog = ImportRosterDialog(
             self, self.context, path.name, tables, new_year=self._awaits_roster
         )
@@ -317,7 +317,7 @@ class AddPersonDialog(Dialog):
             form_field(
                 _("&Username"),
                 self.username,
-                _("Use lower-case letters, digits, dots and hyphens."),
+                _("Use the student number, or the letters a to z, digits, dots and hyphens."),
             ),
             form_field(_("&Role"), self.role),
         )

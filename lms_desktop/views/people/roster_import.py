@@ -28,6 +28,7 @@ from lms_desktop.client.people.roster.comparison import (
     UncertainMatch,
 )
 from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.people.roster.matching import UsernameSource
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.import_export.report import ImportRow, ImportStatus
@@ -57,6 +58,10 @@ FIELD_LABELS = {
     RosterField.STATUS: N_("Status"),
 }
 DECISION_LABELS = {None: N_("Not decided"), True: N_("Same person"), False: N_("Different person")}
+USERNAME_NOTES = {
+    UsernameSource.STUDENT_NUMBER: N_("ID number as username"),
+    UsernameSource.SERIAL_NUMBER: N_("New number as username"),
+}
 UNCERTAIN_TAB = 2
 COURSES_TAB = 3
 FIELDS_PER_ROW = 6
@@ -124,7 +129,8 @@ class ImportRosterDialog(Dialog):
         )
 
     def _build_options(self) -> QWidget:
-        self._sheet = DropDown("import.sheet", _("Sheet"))
+        title = _("Encoding") if self._tables[0].is_encoding_uncertain else _("Sheet")
+        self._sheet = DropDown("import.sheet", title)
         self._sheet.addItems([table.title for table in self._tables])
         self._sheet.currentIndexChanged.connect(lambda _index: self._show_sheet())
         self._columns = {field: DropDown(f"import.{field}", _(text)) for field, text in FIELD_LABELS.items()}
@@ -284,8 +290,18 @@ class ImportRosterDialog(Dialog):
             text += " " + _("Rows under Uncertain are left out until you decide who they are.")
         elif plan.departed:
             text += " " + _("Confirm who has left under Departed.")
-        needs_attention = plan.needs_role or plan.skipped or plan.unconfirmed
-        self._banner.set_message(text, "warning" if needs_attention else "accent")
+        warnings = list(self._warnings(plan))
+        needs_attention = plan.needs_role or plan.skipped or plan.unconfirmed or warnings
+        self._banner.set_message(" ".join((text, *warnings)), "warning" if needs_attention else "accent")
+
+    def _warnings(self, plan: RosterPlan) -> Iterator[str]:
+        if self._tables[0].is_encoding_uncertain:
+            yield _("If the names look wrong, choose another encoding or save the file as “CSV UTF-8”.")
+        if any(new.username_source is UsernameSource.SERIAL_NUMBER for new in plan.new):
+            yield _(
+                "Names that are not in Latin letters get a new number as their username. To use student "
+                "numbers instead, choose their column under Username."
+            )
 
     def _show_plan(self, plan: RosterPlan, departures: Sequence[EnrolmentRow] = ()) -> None:
         self._show_courses(departures)
@@ -391,7 +407,9 @@ def _preview_rows(plan: RosterPlan) -> Iterator[ImportRow]:
     for new in plan.new:
         role = _(ROLE_LABELS[new.person.role]) if new.has_role else ""
         joins = _("Joins {classes}").format(classes=", ".join(new.classes)) if new.classes else ""
-        yield ImportRow((new.person.name, new.person.username, role), ImportStatus.READY, (joins,))
+        source = _(USERNAME_NOTES[new.username_source]) if new.username_source in USERNAME_NOTES else ""
+        note = " · ".join(filter(None, (source, joins)))
+        yield ImportRow((new.person.name, new.person.username, role), ImportStatus.READY, (note,))
     for account, status, note in (
         *((change.account, ImportStatus.CHANGED, _format_change(change)) for change in plan.changed),
         *((account, ImportStatus.UNCHANGED, "") for account in plan.unchanged),

@@ -14,7 +14,7 @@ from lms_desktop.client.errors import ClientError
 from lms_desktop.client.people.roster.columns import RosterField, remember_mapping, suggest_mapping
 from lms_desktop.client.people.roster.comparison import RosterOptions, RosterPlan, plan_import
 from lms_desktop.client.people.roster.files import MAX_ROWS, RosterTable, read_tables
-from lms_desktop.client.people.roster.matching import identifier_hash
+from lms_desktop.client.people.roster.matching import UsernameSource, identifier_hash
 from lms_desktop.client.people.roster.rows import read_entries
 from lms_desktop.school import limits
 from lms_desktop.school.cohorts.cohorts import CohortRow
@@ -216,7 +216,7 @@ def test_invalid_rows_are_explained_and_valid_rows_imported() -> None:
         (b"\xd0\xcf\x11\xe0", r"Save it as .xlsx"),
         (_zip(notes="a,b"), r"no OneRoster users.csv"),
         (_zip(manifest="propertyName,value\nfile.users,delta"), r"only changes"),
-        (b"name,login\nAnn,ann\nZo\xeb,zoe\n", r"Line 3 is not UTF-8 text.*CSV UTF-8"),
+        (b"\xef\xbb\xbfname,login\nAnn,ann\nZo\xeb,zoe\n", r"Line 3 is not UTF-8 text.*CSV UTF-8"),
         (b'name,login\nAnn,ann\n"Zoe,zoe\n', r"Line 3 cannot be read.*quotation marks"),
         (b"name,login\n" + b"A,a\n" * (MAX_ROWS + 1), rf"more than {MAX_ROWS} rows"),
         (b"name,login\n" + b"x" * 200_000 + b",x\n", r"Line 2 cannot be read"),
@@ -280,7 +280,7 @@ def test_workbook_with_a_title_and_numeric_usernames() -> None:
 def test_generated_usernames_are_valid_and_unused() -> None:
     text = "name,email,login\nSøren O'Núñez,,\n李小龍,,\nMia A,mia@x.org,\nMia B,,mia2"
     plan = _plan(text, _account(1, "Mia C", "mia"))
-    assert [new.person.username for new in plan.new] == ["soren.onunez", "user", "mia3", "mia2"]
+    assert [new.person.username for new in plan.new] == ["soren.onunez", "9001", "mia3", "mia2"]
 
 
 @pytest.mark.parametrize(
@@ -375,3 +375,44 @@ def test_corrected_mapping_applies_to_files_with_another_layout() -> None:
 @pytest.mark.parametrize("text", ["Surname,Forename\nGarcía Ruiz,Ana", 'Name,Login\n"García Ruiz, Ana",ana'])
 def test_surname_of_several_words_is_kept(text: str) -> None:
     assert _plan(text).new[0].person.surname == "García Ruiz"
+
+
+@pytest.mark.parametrize(
+    ("headings", "row", "encoding", "name"),
+    [
+        ("الاسم الأول;اسم العائلة;الصف", "ليلى;حسن", "cp1256", "ليلى حسن"),
+        ("\u200fالإسم;اسم الأب;اللقب;الفصل", "\u202bليلى\u202c;علي;حسن", "utf-8", "ليلى علي حسن"),
+        ("Nome;Sobrenome;Turma", "João;Conceição", "cp1252", "João Conceição"),
+        ("Apellido paterno;Apellido materno;Nombre(s);Sección", "Peña;Ruiz;José", "cp850", "José Peña Ruiz"),
+        ("विद्यार्थी का नाम;पिता का नाम;कक्षा", "प्रिया शर्मा;राम शर्मा", "utf-16", "प्रिया शर्मा"),
+    ],
+)
+def test_rosters_in_other_languages_and_encodings(headings: str, row: str, encoding: str, name: str) -> None:
+    (new,) = _plan(f"{headings}\n{row};7A".encode(encoding)).new
+    assert (new.person.name, new.classes) == (name, ("7A",))
+
+
+def test_the_encoding_for_the_schools_script_is_offered_first(tmp_path: Path) -> None:
+    path = tmp_path / "roster.csv"
+    path.write_bytes("\n".join(("name", "ليلى")).encode("cp1256"))
+    first, *others = read_tables(path, "Arab")
+    assert first.rows == ((2, ["ليلى"]),)
+    assert first.is_encoding_uncertain
+    assert others
+
+
+def test_a_name_that_a_spreadsheet_turned_into_question_marks_is_reported() -> None:
+    ((_line, problem),) = _problems("name\n???? ?????")
+    assert "letters were lost" in problem
+
+
+def test_names_in_other_scripts_get_their_student_number_or_an_unused_one() -> None:
+    rows = ("name,student id", "ليلى,٠٠٤٢", "कमल,", "नयन K.,9001", "حسن,77", "Ann Lee,5")
+    plan = _plan("\n".join(rows), _account(1, "Bo", "77"))
+    assert [(new.person.username, new.username_source) for new in plan.new] == [
+        ("0042", UsernameSource.STUDENT_NUMBER),
+        ("9002", UsernameSource.SERIAL_NUMBER),
+        ("9001", UsernameSource.STUDENT_NUMBER),
+        ("9003", UsernameSource.SERIAL_NUMBER),
+        ("ann.lee", UsernameSource.NAME_OR_EMAIL),
+    ]

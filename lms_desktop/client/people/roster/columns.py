@@ -5,6 +5,8 @@ from collections.abc import Mapping, Sequence
 from enum import StrEnum
 
 from lms_desktop.client.people.names import fold_name
+from lms_desktop.client.people.roster.vocabulary import FURTHER_NAMES, HEADINGS
+from lms_desktop.text.folding import fold_text
 
 
 class RosterField(StrEnum):
@@ -22,17 +24,15 @@ class RosterField(StrEnum):
 
 
 ColumnMapping = Mapping[RosterField, tuple[int, ...]]
-"""The zero-based columns of each field. Only roles, classes and statuses can have several."""
+"""The zero-based columns of each field. Roles, classes, statuses and parts of names can have several."""
 
 # Patterns for normalised headings, best first. A bare "ID" is omitted, because it is often a row number.
 _HEADINGS = {
     RosterField.NAME: (
         "fullname name (student|pupil)name displayname student pupil sortablename nomcomplet eleve"
     ),
-    RosterField.FIRST_NAME: "(legal|preferred|student)?(first|given|fore)name first prenom vorname nombre",
-    RosterField.LAST_NAME: (
-        "(legal|preferred|student)?(last|family|sur)name last nom nomdefamille nachname apellidos?"
-    ),
+    RosterField.FIRST_NAME: "(legal|preferred|student)?(first|given|fore)name first prenom vorname",
+    RosterField.LAST_NAME: ("(legal|preferred|student)?(last|family|sur)name last nom nomdefamille nachname"),
     RosterField.USERNAME: "username login loginid sisloginid user identifiant benutzername",
     RosterField.EMAIL: "email emailaddress mail courriel adresseemail",
     RosterField.ID: (
@@ -48,7 +48,7 @@ _HEADINGS = {
     ),
     RosterField.STATUS: "status enableduser active suspended deleted",
 }
-_FALLBACK_CLASSES = "groupe?s? gruppe grupo clase division advisory classcode"
+_FALLBACK_CLASSES = "groupe?s? gruppe grupo clase curso seccion division advisory classcode"
 """These can also mean something else, so they count only if no other column holds classes."""
 MAX_REMEMBERED_HEADINGS = 200
 _REPEATABLE = (RosterField.ROLE, RosterField.CLASSES, RosterField.STATUS)
@@ -58,7 +58,7 @@ _KOLIBRI_KEY = re.compile(r"\((UUID|USERNAME|FULL_NAME|USER_TYPE|IDENTIFIER|ENRO
 def normalize_label(text: str) -> str:
     """Normalise a heading or keyword. Kolibri translates its headings, but not their keys in brackets."""
     key = _KOLIBRI_KEY.search(text)
-    return re.sub(r"[\s_*-]", "", (key[1] if key else re.split(r"[(\[]", text)[0]).casefold())
+    return re.sub(r"[\s_*-]", "", fold_text(key[1] if key else re.split(r"[(\[]", text)[0]))
 
 
 def suggest_mapping(headings: Sequence[str], remembered: Mapping[str, str] | None = None) -> ColumnMapping:
@@ -67,10 +67,11 @@ def suggest_mapping(headings: Sequence[str], remembered: Mapping[str, str] | Non
     recognised = _recognise(headings)
     mapping = {}
     for field in RosterField:
-        columns = [index for index, choice in enumerate(choices) if choice == field]
-        columns += [index for index in recognised.get(field, ()) if choices[index] is None]
+        chosen = [index for index, choice in enumerate(choices) if choice == field]
+        suggested = [index for index in recognised.get(field, ()) if choices[index] is None]
+        columns = chosen + suggested if field in _REPEATABLE else chosen[:1] or suggested
         if columns:
-            mapping[field] = tuple(columns if field in _REPEATABLE else columns[:1])
+            mapping[field] = tuple(columns)
     return mapping
 
 
@@ -103,10 +104,19 @@ def _recognise(headings: Sequence[str]) -> ColumnMapping:
             for index, label in enumerate(labels)
             if re.fullmatch(pattern, label)
         )
+        columns += _find_phrases(labels, HEADINGS.get(field, ()))
         if columns:
             mapping.setdefault(field, columns if field in _REPEATABLE else columns[:1])
+    if {RosterField.FIRST_NAME, RosterField.LAST_NAME} <= mapping.keys():
+        for part, phrases in FURTHER_NAMES.items():
+            mapping[RosterField(part)] += _find_phrases(labels, phrases)
     name = mapping.get(RosterField.NAME)
     missing = {RosterField.FIRST_NAME, RosterField.LAST_NAME} - mapping.keys()
     if name and labels[name[0]] == "name" and len(missing) == 1:  # "Name, Surname" or "Name, Vorname"
         mapping[missing.pop()] = mapping.pop(RosterField.NAME)
     return mapping
+
+
+def _find_phrases(labels: Sequence[str], lines: Sequence[str]) -> tuple[int, ...]:
+    phrases = (normalize_label(phrase) for line in lines for phrase in line.split(","))
+    return tuple(labels.index(phrase) for phrase in phrases if phrase in labels)

@@ -11,7 +11,12 @@ from lms_desktop.client.people.names import sort_name, surname_of
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable
-from lms_desktop.client.people.roster.matching import AccountMatcher, UsernameGenerator, identifier_hash
+from lms_desktop.client.people.roster.matching import (
+    AccountMatcher,
+    UsernameGenerator,
+    UsernameSource,
+    identifier_hash,
+)
 from lms_desktop.client.people.roster.rows import RosterEntry, read_entries
 from lms_desktop.i18n import _
 from lms_desktop.school.cohorts.cohorts import CohortRow
@@ -58,6 +63,7 @@ class Newcomer:
     person: NewPerson
     classes: tuple[str, ...]
     has_role: bool
+    username_source: UsernameSource = UsernameSource.FILE
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +142,7 @@ def plan_import(
         plan=plan,
         cluster_id=cluster_id,
         default_role=options.default_role,
-        usernames=UsernameGenerator(taken),
+        usernames=UsernameGenerator(taken, [entry.student_number for entry in entries]),
         memberships=titles_by_member(cohorts),
         imported=imported,
     )
@@ -203,9 +209,11 @@ class _Planner:
         )
         if account is None:
             role = entry.role or self.default_role
-            username = username or self.usernames.generate(entry)
+            source = UsernameSource.FILE
+            if not username:
+                username, source = self.usernames.generate(entry)
             person = NewPerson(username, entry.name, role or Role.STUDENT, *hashes, entry.surname)
-            self.plan.new.append(Newcomer(person, entry.classes, role is not None))
+            self.plan.new.append(Newcomer(person, entry.classes, role is not None, source))
             return
         classes = self.memberships[account.person]
         change = _compare(

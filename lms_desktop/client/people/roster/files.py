@@ -1,11 +1,12 @@
 """Read a roster's tables from a CSV file, an Excel workbook or a OneRoster 1.1 or 1.2 ZIP file."""
 
+import codecs
 import re
 import zipfile
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from itertools import islice
 from pathlib import Path
@@ -14,8 +15,8 @@ from typing import Any
 from lms_desktop.client.errors import InvalidFileError, file_read_error
 from lms_desktop.client.people.roster.columns import normalize_label, suggest_mapping
 from lms_desktop.documents.archives import is_file_entry, zip_entry_name
-from lms_desktop.i18n import _
-from lms_desktop.text.csv_table import CsvFormatError, read_rows
+from lms_desktop.i18n import N_, _
+from lms_desktop.text.csv_table import CsvEncodingError, CsvFormatError, read_rows
 
 MAX_ROWS = 10_000
 MAX_COLUMNS = 200
@@ -24,6 +25,13 @@ MAX_UNPACKED_BYTES = 100_000_000
 MAX_SHEETS = 100
 HEADER_SEARCH_ROWS = 10
 _RELATIVES = frozenset(("guardian", "parent", "relative"))
+_LEGACY_ENCODINGS = (  # codec, ISO 15924 script, title
+    ("cp1252", "Latn", N_("Western (Windows)")),
+    ("cp1256", "Arab", N_("Arabic (Windows)")),
+    ("cp850", "Latn", N_("Western (DOS)")),
+    ("mac_roman", "Latn", N_("Western (Mac)")),
+)
+"""What Excel's plain CSV formats use. None has Devanagari."""
 
 NumberedRow = tuple[int, list[str]]
 
@@ -33,15 +41,20 @@ class RosterTable:
     """A sheet's headings, and its non-blank rows with their 1-based line numbers.
 
     A cell contains a newline only to terminate each item of a list that was joined from another file.
+    With `is_encoding_uncertain`, the table is one reading of a CSV file, and `title` names its encoding.
     """
 
     title: str
     headings: tuple[str, ...]
     rows: tuple[NumberedRow, ...]
+    is_encoding_uncertain: bool = False
 
 
-def read_tables(path: Path) -> tuple[RosterTable, ...]:
+def read_tables(path: Path, script: str = "") -> tuple[RosterTable, ...]:
     """Return at least one table: one for each visible sheet of a workbook. Blocks.
+
+    A CSV file that is not Unicode gives one table for each encoding that it could have, for the user to
+    choose from. Those with more known headings come first, and then those for `script` (ISO 15924).
 
     Raises:
         InvalidFileError: The file is unreadable, empty, too large or in another format.
@@ -54,11 +67,7 @@ def read_tables(path: Path) -> tuple[RosterTable, ...]:
             raise CsvFormatError(
                 _("This workbook is password-protected or in an old format. Save it as .xlsx or CSV.")
             )
-        tables = (
-            _read_archive(path)
-            if data.startswith(b"PK\x03\x04")
-            else [_make_table(path.name, read_rows(data, MAX_FILE_BYTES))]
-        )
+        tables = _read_archive(path) if data.startswith(b"PK\x03\x04") else _read_csv(path.name, data, script)
         if not any(table.rows for table in tables):
             raise CsvFormatError(_("The roster is empty. It needs a header row and one row for each person."))
     except OSError as error:
@@ -66,6 +75,19 @@ def read_tables(path: Path) -> tuple[RosterTable, ...]:
     except CsvFormatError as error:
         raise InvalidFileError(str(error), location=path.name) from error
     return tuple(table for table in tables if table.rows)
+
+
+def _read_csv(name: str, data: bytes, script: str) -> list[RosterTable]:
+    try:
+        return [_make_table(name, read_rows(data, MAX_FILE_BYTES))]
+    except CsvEncodingError:
+        if data.startswith(codecs.BOM_UTF8) or b"\0" in data:  # damaged Unicode, or not text
+            raise
+    tables = []
+    for codec, _script, title in sorted(_LEGACY_ENCODINGS, key=lambda encoding: encoding[1] != script):
+        rows = read_rows(data.decode(codec, "replace").encode(), MAX_UNPACKED_BYTES)
+        tables.append(replace(_make_table(_(title), rows), is_encoding_uncertain=True))
+    return sorted(tables, key=lambda table: -len(suggest_mapping(table.headings)))
 
 
 def _too_large(limit: int) -> CsvFormatError:

@@ -42,9 +42,9 @@ class RosterResult:
     is_complete: bool = False
 
 
-async def open_roster(path: Path) -> tuple[RosterTable, ...]:
+async def open_roster(path: Path, script: str = "") -> tuple[RosterTable, ...]:
     """Run `read_tables` in a thread."""
-    return await asyncio.to_thread(read_tables, path)
+    return await asyncio.to_thread(read_tables, path, script)
 
 
 async def preview_table(session: Session, table: RosterTable, options: RosterOptions) -> RosterPlan:
@@ -58,7 +58,7 @@ async def preview_students(
     session: Session, *, path: Path, remembered: Mapping[str, str] | None = None
 ) -> RosterPlan:
     """Preview a file's first table with the suggested mapping, taking people without a role as students."""
-    table = (await open_roster(path))[0]
+    table = (await open_roster(path, session.school_locale.script))[0]
     options = RosterOptions(Role.STUDENT, suggest_mapping(table.headings, remembered))
     return await preview_table(session, table, options)
 

@@ -2,17 +2,20 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from enum import Enum, auto
 from itertools import chain, count, product
 
 from lms_desktop.client.people.names import fold_name
 from lms_desktop.client.people.roster.rows import RosterEntry, strip_leading_zeros
 from lms_desktop.i18n import _
 from lms_desktop.school.people.people import ROSTER_HASH_BYTES, AccountRow, Role
+from lms_desktop.text.folding import is_word_character
 from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
 _HASH_TAG = domain_tag("roster-identifier")
 _MAX_STEM_LENGTH = 40
+_FIRST_SERIAL = 9001
 
 
 def identifier_hash(cluster_id: bytes, identifier: str) -> bytes:
@@ -24,22 +27,51 @@ def _words(name: str) -> tuple[str, ...]:
     return tuple(fold_name(name).replace(",", " ").split())
 
 
-class UsernameGenerator:
-    """Derives unused usernames from an email address, a name ("mia.larsen", "mia.larsen2") or "user"."""
+class UsernameSource(Enum):
+    """Where a new account's username comes from."""
 
-    def __init__(self, taken: Collection[str]) -> None:
+    FILE = auto()
+    NAME_OR_EMAIL = auto()
+    STUDENT_NUMBER = auto()
+    SERIAL_NUMBER = auto()
+
+
+class UsernameGenerator:
+    """Derives unused usernames from an email address or a name ("mia.larsen", "mia.larsen2").
+
+    A name in another script gets the student number, or else a serial number. Any keyboard has digits.
+    """
+
+    def __init__(self, taken: Collection[str], student_numbers: Collection[str]) -> None:
         self._taken = set(map(strip_leading_zeros, taken))
         self._suffixes: defaultdict[str, count[int]] = defaultdict(lambda: count(2))
+        reserved = {strip_leading_zeros(_stem(number)) for number in student_numbers}
+        self._serials = (number for number in map(str, count(_FIRST_SERIAL)) if number not in reserved)
 
-    def generate(self, entry: RosterEntry) -> str:
+    def generate(self, entry: RosterEntry) -> tuple[str, UsernameSource]:
         """Reserve and return a username."""
-        sources = (entry.email.rpartition("@")[0], entry.name, "user")
-        stems = (".".join(re.findall("[a-z0-9][a-z0-9_-]*", fold_name(source))) for source in sources)
-        stem = next(filter(None, stems))[:_MAX_STEM_LENGTH]
-        candidates = chain([stem], (f"{stem}{number}" for number in self._suffixes[stem]))
-        username = next(name for name in candidates if strip_leading_zeros(name) not in self._taken)
+        stem = _stem(entry.email.rpartition("@")[0]) or _stem(entry.name)
+        if stem:
+            candidates = chain([stem], (f"{stem}{number}" for number in self._suffixes[stem]))
+            return self._reserve(candidates), UsernameSource.NAME_OR_EMAIL
+        if username := self._reserve([_stem(entry.student_number)]):
+            return username, UsernameSource.STUDENT_NUMBER
+        return self._reserve(self._serials), UsernameSource.SERIAL_NUMBER
+
+    def _reserve(self, candidates: Iterable[str]) -> str:
+        """Take the first candidate that is free, or return ""."""
+        username = next((name for name in candidates if strip_leading_zeros(name) not in self._taken), "")
         self._taken.add(strip_leading_zeros(username))
         return username
+
+
+def _stem(text: str) -> str:
+    """Return the text in the characters of a username, or "" if that would lose most of it."""
+    folded = fold_name(text)
+    parts = re.findall("[a-z0-9][a-z0-9_-]*", folded)
+    if 2 * sum(map(len, parts)) <= sum(map(is_word_character, folded)):
+        return ""
+    return ".".join(parts)[:_MAX_STEM_LENGTH]
 
 
 class AccountMatcher:

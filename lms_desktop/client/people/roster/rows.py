@@ -5,6 +5,8 @@ import unicodedata
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from lms_desktop.client.formatting import normalize_username
+from lms_desktop.client.people.names import remove_direction_controls
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, normalize_label
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.i18n import _
@@ -12,12 +14,17 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.school.schema import CommandError, Name, Title, Username, validate_field
 
 _ROLES = {
-    **dict.fromkeys(("student", "learner", "pupil", "élève", "étudiant"), Role.STUDENT),
+    **dict.fromkeys(("student", "learner", "pupil", "eleve", "etudiant"), Role.STUDENT),
+    **dict.fromkeys(("estudiante", "alumno", "alumna", "estudante", "aluno", "aluna"), Role.STUDENT),
+    **dict.fromkeys(("طالب", "طالبه", "छात्र", "छात्रा", "विद्यार्थी"), Role.STUDENT),
+    **dict.fromkeys(("profesor", "profesora", "docente", "professora"), Role.INSTRUCTOR),
+    **dict.fromkeys(("معلم", "معلمه", "शिक्षक", "शिक्षिका"), Role.INSTRUCTOR),
     **dict.fromkeys(("instructor", "teacher", "editingteacher", "noneditingteacher"), Role.INSTRUCTOR),
     **dict.fromkeys(("classcoach", "facilitycoach", "ta", "aide", "faculty", "staff"), Role.INSTRUCTOR),
     **dict.fromkeys(("professor", "lecturer", "enseignant", "professeur"), Role.INSTRUCTOR),
     **dict.fromkeys(("administrator", "admin"), Role.ADMINISTRATOR),
 }
+"""By the whole cell, as `normalize_label` returns it. Any other role is reported."""
 _MOODLE_ROLES = {
     "type": {"1": Role.STUDENT, "2": Role.INSTRUCTOR, "3": Role.INSTRUCTOR},
     "role": {"5": Role.STUDENT, "3": Role.INSTRUCTOR, "4": Role.INSTRUCTOR},
@@ -30,6 +37,8 @@ _STATUSES = {
 _MANGLED_NUMBER = re.compile(r"\d([.,]\d+)?e\+\d+|\d+[.,]0+", re.ASCII)
 """Long numbers as reformatted by spreadsheets: 2.02101E+11, 20210100124.0."""
 _FORMULA_ERROR = re.compile(r"#[A-Z/0]+[!?A]")
+_LOST_LETTERS = re.compile(r"\?\?|\?\w|\ufffd")
+"""Spreadsheets write a question mark for each letter that the file's encoding lacks."""
 
 
 @dataclass(slots=True)
@@ -46,6 +55,7 @@ class RosterEntry:
     active: bool = True
     problem: str = ""
     surname: str = ""
+    student_number: str = ""  # the ID as it is written, with its leading zeros
 
 
 class _RowError(Exception):
@@ -87,7 +97,7 @@ class _RowParser:
     def _values(self, cells: Sequence[str], field: RosterField) -> list[tuple[str, str]]:
         """Return (normalised heading, text) for each non-blank cell of a field."""
         return [
-            (self._labels[index], unicodedata.normalize("NFC", cells[index]))
+            (self._labels[index], unicodedata.normalize("NFC", remove_direction_controls(cells[index])))
             for index in self._mapping.get(field, ())
             if index < len(cells) and cells[index]
         ]
@@ -111,10 +121,11 @@ class _RowParser:
             line,
             self._text(cells, RosterField.NAME)
             or self._text(cells, RosterField.FIRST_NAME, RosterField.LAST_NAME),
-            self._text(cells, RosterField.USERNAME).casefold(),
+            normalize_username(self._text(cells, RosterField.USERNAME)),
             self._text(cells, RosterField.EMAIL).casefold(),
             strip_leading_zeros(self._text(cells, RosterField.ID).casefold()),
             tuple(filter(None, (*classes, self._extra_class))),
+            student_number=self._text(cells, RosterField.ID),
         )
         if (surname := self._text(cells, RosterField.LAST_NAME)) != entry.name and surname in entry.name:
             entry.surname = surname
@@ -142,7 +153,7 @@ class _RowParser:
         if self._is_canvas_gradebook:  # "7A and 7B", unlike "Art and Design"
             parts = re.split(",? and |, ", text)
             return parts if self._class_cells.intersection(parts) else [text]
-        return re.split("[,;|]", text)
+        return re.split("[,;|\N{ARABIC COMMA}\N{ARABIC SEMICOLON}]", text)
 
 
 def _validate(entry: RosterEntry) -> None:
@@ -154,6 +165,10 @@ def _validate(entry: RosterEntry) -> None:
                 )
             )
     for value in (entry.name, *entry.classes):
+        if _LOST_LETTERS.search(value):
+            raise _RowError(
+                _("letters were lost when the file was saved. Save the original as .xlsx or “CSV UTF-8”")
+            )
         if _FORMULA_ERROR.search(value):
             raise _RowError(_("the row contains a formula error: {value}").format(value=value))
     try:
