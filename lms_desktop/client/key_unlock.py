@@ -8,8 +8,13 @@ from lms_desktop.client.errors import SignInError
 from lms_desktop.i18n import _
 from lms_desktop.school.people.people import PersonKeysRow
 from lms_desktop.trust.keyring import PersonKeys, WrongPassphraseError, unwrap_person_keys
-from lms_desktop.trust.wordlist import find_unknown_word, suggest_word
+from lms_desktop.trust.wordlist import find_unknown_word, suggest_word, words_as_digits
 from lms_desktop.wire import InvalidDataError
+
+
+def format_as_digits(words: str) -> str:
+    """Return the digits that can be typed instead of a passphrase or an invitation code."""
+    return words_as_digits(words)
 
 
 def describe_typo(typed: str, *, hidden: bool) -> str:

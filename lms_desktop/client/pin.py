@@ -10,6 +10,7 @@ from typing import Final
 
 from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.text.folding import fold_digits
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import (
     SEED_BYTES,
@@ -33,7 +34,7 @@ class PinLock:
     """A session's keys, encrypted under a PIN. The constructor raises `InvalidInputError` for a weak PIN."""
 
     def __init__(self, digits: str, keys: PersonKeys) -> None:
-        _check_strength(digits)
+        _check_strength(fold_digits(digits))
         self._salt = random_bytes(32)
         self._ciphertext = encrypt(self._derive_key(digits), keys.signing.seed + keys.encryption.seed, b"")
         self._attempts_left = MAX_PIN_ATTEMPTS
@@ -70,12 +71,17 @@ class PinLock:
         return self._attempts_left == 0
 
     def _derive_key(self, digits: str) -> bytes:
-        return keyed_hash(self._salt, _TAG, digits.encode())
+        return keyed_hash(self._salt, _TAG, fold_digits(digits).encode())
+
+
+def is_pin(typed: str) -> bool:
+    """Return whether this is meant as a PIN. A passphrase in digits is longer."""
+    return typed.isdecimal() and len(typed) <= max(PIN_LENGTH_RANGE)
 
 
 def _check_strength(digits: str) -> None:
     minimum, maximum = PIN_LENGTH_RANGE
-    if not (digits.isascii() and digits.isdecimal() and minimum <= len(digits) <= maximum):
+    if not (digits.isdecimal() and minimum <= len(digits) <= maximum):
         raise InvalidInputError(
             _("The PIN must have {minimum} to {maximum} digits.").format(minimum=minimum, maximum=maximum)
         )

@@ -25,7 +25,7 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.key_unlock import unwrap_keys
 from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
-from lms_desktop.client.pin import PinLock
+from lms_desktop.client.pin import PinLock, is_pin
 from lms_desktop.i18n import _
 from lms_desktop.locales import get_locale
 from lms_desktop.protocol.local import (
@@ -283,7 +283,7 @@ class Session:
         await self.refresh_settings()
         if row.key != self.person.key or not row.active:
             self._pin = None  # the keys it protects have been revoked
-        if self._pin is not None and passphrase.isdecimal():
+        if self._pin is not None and is_pin(passphrase):
             try:
                 self._keys = self._pin.unlock(passphrase)
             finally:

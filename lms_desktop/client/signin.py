@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from lms_desktop.client.errors import NodeRequestError, SignInError
+from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.key_unlock import select_account
 from lms_desktop.client.link import Link
 from lms_desktop.client.session import Person, School, Session, rejection_error
@@ -59,7 +60,7 @@ async def sign_in(
         NodeUnreachableError: The node did not respond.
     """
     school, rows = await asyncio.gather(
-        load_school(link), link.query(list_keys_by_username, username.strip().lower())
+        load_school(link), link.query(list_keys_by_username, normalize_username(username))
     )
     if not rows:
         raise SignInError(

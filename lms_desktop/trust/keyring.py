@@ -167,7 +167,7 @@ def normalise_passphrase(passphrase: str) -> bytes:
     """Return the canonical bytes of a passphrase, for key derivation.
 
     A passphrase of five or more words from the word list ignores case and spacing, and words may be
-    abbreviated to four letters. Any other passphrase is stripped and NFKC-normalised.
+    abbreviated to four letters or typed as digits. Any other passphrase is stripped and NFKC-normalised.
 
     Raises:
         KeyringError: The passphrase is empty, too long or not valid Unicode.
@@ -294,7 +294,7 @@ def generate_invitation_code() -> str:
 def derive_invitation_key(cluster_id: bytes, code: str) -> SigningKey:
     """Derive the signing key for an invitation code in a school.
 
-    Case, spaces and hyphens are ignored, and words may be abbreviated to four letters.
+    Case, spaces and hyphens are ignored, and words may be abbreviated to four letters or typed as digits.
 
     Raises:
         UnknownWordError: A word is not in the word list.

@@ -1,7 +1,9 @@
 """The passphrase word list and base32 codes, designed to be printed, read aloud and typed.
 
-The list has 2,048 child-friendly words (11 bits each), each identified by its first four letters. Codes use
-Crockford's base32, which omits I, L, O and U and accepts look-alike characters
+The list has 2,048 child-friendly words (11 bits each). Each is identified by its first four letters, or by
+its index as four digits, for people who do not type Latin letters. The list must therefore never change.
+
+Codes use Crockford's base32, which omits I, L, O and U and accepts look-alike characters
 (https://www.crockford.com/base32.html).
 """
 
@@ -14,6 +16,7 @@ from typing import Final
 
 from lms_desktop.errors import join_texts, translatable
 from lms_desktop.resources import resource
+from lms_desktop.text.folding import fold_digits
 from lms_desktop.wire import InvalidDataError
 
 
@@ -22,6 +25,7 @@ class UnknownWordError(InvalidDataError):
 
 
 MIN_PREFIX_LENGTH = 4  # letters that identify a word
+WORD_DIGITS = 4
 BASE32: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 _BASE32_NORMALISATION: Final = str.maketrans(
     {"O": "0", "I": "1", "L": "1", " ": None, "-": None, "\n": None, "\t": None, "\r": None}
@@ -39,13 +43,24 @@ def random_words(count: int) -> str:
     return " ".join(secrets.choice(word_list()) for _ in range(count))
 
 
+def words_as_digits(words: str) -> str:
+    """Return the other way to type these words, such as "0007-2047". Raises like `parse_words`.
+
+    With hyphens, unlike spaces, the groups keep their order in right-to-left text.
+    """
+    return "-".join(f"{word_list().index(word):0{WORD_DIGITS}}" for word in parse_words(words))
+
+
 def split_words(text: str) -> tuple[str, ...]:
-    """Split text into lower-case words at spaces and punctuation."""
-    return tuple(re.findall(r"\w+", text.casefold()))
+    """Split text into lower-case words at spaces and punctuation, and any script's digits into fours."""
+    return tuple(re.findall(rf"\d{{{WORD_DIGITS}}}|\w+", fold_digits(text).casefold()))
 
 
 def complete_word(prefix: str) -> str | None:
-    """Return the listed word matching a full word or a prefix of four or more letters, or None."""
+    """Return the listed word for a full word, a prefix of four or more letters or an index, or None."""
+    if prefix.isdecimal():
+        is_index = len(prefix) == WORD_DIGITS and int(prefix) < len(word_list())
+        return word_list()[int(prefix)] if is_index else None
     word = _next_word(prefix)
     return word if prefix == word or (len(prefix) >= MIN_PREFIX_LENGTH and word.startswith(prefix)) else None
 
@@ -73,8 +88,8 @@ def find_unknown_word(text: str) -> tuple[int, str] | None:
     """
     words = split_words(text)
     for number, word in enumerate(words, start=1):
-        is_partial = number == len(words) and text.casefold().endswith(word)
-        if complete_word(word) is None and not (is_partial and _next_word(word).startswith(word)):
+        is_partial = number == len(words) and fold_digits(text).casefold().endswith(word)
+        if complete_word(word) is None and not (is_partial and _can_start_word(word)):
             return number, word
     return None
 
@@ -82,6 +97,12 @@ def find_unknown_word(text: str) -> tuple[int, str] | None:
 def suggest_word(word: str) -> str:
     """Return the listed word closest to a misspelt one, or "" if none is close."""
     return next(iter(difflib.get_close_matches(word[:40], word_list(), n=1, cutoff=0.6)), "")
+
+
+def _can_start_word(prefix: str) -> bool:
+    if prefix.isdecimal():
+        return len(prefix) < WORD_DIGITS
+    return _next_word(prefix).startswith(prefix)
 
 
 def _next_word(prefix: str) -> str:
@@ -98,7 +119,7 @@ def to_base32(number: int, length: int) -> str:
 
 def normalise_base32(text: str) -> str:
     """Upper-case a base32 code, remove separators and replace look-alike characters."""
-    return text.upper().translate(_BASE32_NORMALISATION)
+    return fold_digits(text).upper().translate(_BASE32_NORMALISATION)
 
 
 def from_base32(text: str) -> int:

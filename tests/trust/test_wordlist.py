@@ -11,6 +11,7 @@ from lms_desktop.trust.wordlist import (
     find_unknown_word,
     parse_words,
     word_list,
+    words_as_digits,
 )
 
 WORDS = word_list()
@@ -71,3 +72,24 @@ def test_partial_last_word_is_allowed_while_typing() -> None:
     assert find_unknown_word("sun ka") is None
     assert find_unknown_word("sun ka ") == (2, "ka")
     assert find_unknown_word("sun kaq") == (2, "kaq")
+
+
+@pytest.mark.parametrize("zero", [0x30, 0x660, 0x6F0, 0x966])
+@pytest.mark.parametrize("separator", ["-", " ", "", "\u200f "])
+def test_every_word_can_be_typed_as_digits_of_any_script(zero: int, separator: str) -> None:
+    digits = words_as_digits(" ".join(WORDS)).replace("-", separator)
+    assert parse_words(digits.translate({ord("0") + digit: zero + digit for digit in range(10)})) == WORDS
+
+
+def test_digits_are_the_index_of_the_word() -> None:
+    assert words_as_digits(f"{WORDS[0]} {WORDS[-1]}") == "0000-2047"
+
+
+@pytest.mark.parametrize("typed", ["0001 2048", "0001 12 0003", "00012"])
+def test_digits_that_stand_for_no_word_are_reported(typed: str) -> None:
+    with pytest.raises(UnknownWordError, match="Word 2"):
+        parse_words(typed)
+
+
+def test_an_unfinished_group_of_digits_is_not_a_typo() -> None:
+    assert find_unknown_word("0001 १२") is None

@@ -218,7 +218,9 @@ DIALOGS: dict[str, tuple[str, Callable[[Actor], QDialog]]] = {
     "invitations": (
         "ines",
         lambda a: InvitationsDialog(
-            a.window, a.page.context, (PrintableInvitation("Nils", "nils", Role.STUDENT, "words", "S"),)
+            a.window,
+            a.page.context,
+            (PrintableInvitation("Nils", "nils", Role.STUDENT, "abacus acorn", "S"),),
         ),
     ),
     "person edit": (

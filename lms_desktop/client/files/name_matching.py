@@ -6,11 +6,13 @@ returned with its candidates.
 """
 
 import re
-import unicodedata
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
+
+from lms_desktop.client.formatting import normalize_username
+from lms_desktop.text.folding import fold_text, is_word_character
 
 
 class NamedPerson(Protocol):
@@ -47,7 +49,7 @@ class UsernameIndex:
 
     def candidates(self, typed: str) -> tuple[str, ...]:
         """Return the usernames that `typed` could be. Multiple results differ only in leading zeros."""
-        username = typed.casefold()
+        username = normalize_username(typed)
         if username == (username.lstrip("0") or "0") and username in self._numbers:
             return tuple(self._numbers[username])
         return (username,) if username in self._usernames else ()
@@ -148,8 +150,8 @@ def _tokenize(line: str) -> list[str]:
 
 def _normalize_words(tokens: Iterable[str]) -> list[str]:
     """Remove case, accents and punctuation, so that O'Neil matches ONeil."""
-    normalized = (unicodedata.normalize("NFKD", token.casefold()) for token in tokens)
-    return list(filter(None, ("".join(filter(str.isalnum, token)) for token in normalized)))
+    words = ("".join(filter(is_word_character, fold_text(token))) for token in tokens)
+    return list(filter(None, words))
 
 
 def _is_identifier(token: str) -> bool:

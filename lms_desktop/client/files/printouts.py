@@ -15,6 +15,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
 from lms_desktop.system import filesystem
+from lms_desktop.text.folding import is_word_character
 
 RECEIPT_ATTACHMENT = "receipt.lms"
 LabelledLines = Sequence[tuple[str, str]]
@@ -246,7 +247,9 @@ def write_file(destination: Path, data: bytes) -> Path:
 
 def safe_file_name(name: str, *, fallback: str) -> str:
     """Turn user input into a file name of at most 120 safe characters, or `fallback` if none remain."""
-    cleaned = "".join(char if char.isalnum() or char in " .-_()'’" else "_" for char in name).strip(" .")
+    cleaned = "".join(char if is_word_character(char) or char in " .-_()'’" else "_" for char in name).strip(
+        " ."
+    )
     return cleaned[:120] or fallback
 
 

@@ -36,9 +36,10 @@ from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.text.folding import fold_text
 from lms_desktop.wire import WireError, decode, encode
 
-_WORD = re.compile(r"[^\W\d_]+|\d{4,}")
+_WORD = re.compile(r"(?:[^\W\d_]|[\u064b-\u065f\u0900-\u0963])+|\d{4,}")  # with Arabic and Devanagari vowels
 _CAMEL_CASE = re.compile(r"(?<=[a-z])(?=[A-Z])")
 _MIN_SUBSTRING_BYTES = 4  # shorter names occur inside ordinary words
 
@@ -174,7 +175,10 @@ def hide_names(grading_list: GradingList) -> GradingList:
         replace(row, name=_("Student {number}").format(number=number)) for number, row in enumerate(rows, 1)
     )
     words = frozenset(
-        word for row in rows for word in _WORD.findall(_fold(f"{row.name} {row.username}")) if len(word) > 1
+        word
+        for row in rows
+        for word in _WORD.findall(fold_text(f"{row.name} {row.username}"))
+        if len(word) > 1
     )
     return replace_fields(grading_list, rows=tuple(numbered), hidden_names=words)
 
@@ -185,17 +189,11 @@ def redact_file_name(hidden_names: frozenset[str], name: str) -> str:
         return name
 
     def redact(match: re.Match[str]) -> str:
-        word = _fold(match[0])
-        is_name = not hidden_names.isdisjoint(map(_fold, _CAMEL_CASE.split(match[0]))) or any(
+        word = fold_text(match[0])
+        is_name = not hidden_names.isdisjoint(map(fold_text, _CAMEL_CASE.split(match[0]))) or any(
             hidden in word and len(hidden.encode()) >= _MIN_SUBSTRING_BYTES for hidden in hidden_names
         )
         return "…" if is_name else match[0]
 
     stem = re.sub(r"\.[a-z0-9]{1,5}$", "", name)
     return _WORD.sub(redact, unicodedata.normalize("NFC", stem)) + name[len(stem) :]
-
-
-def _fold(text: str) -> str:
-    return "".join(
-        char for char in unicodedata.normalize("NFKD", text.casefold()) if not unicodedata.combining(char)
-    )

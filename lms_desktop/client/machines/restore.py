@@ -16,6 +16,7 @@ from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, SignInError
+from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.key_unlock import select_account, unwrap_keys
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.node_client import NodeClient
@@ -118,7 +119,7 @@ async def restore_school(
     await link.call(StartRestore(), timeout_s=STEP_TIMEOUT_S)  # the node may still be starting
     try:
         return await _RestoreJob(link, backup.parent, backup_index, recovery.encryption, on_progress).run(
-            username.strip().lower(), passphrase
+            normalize_username(username), passphrase
         )
     except BaseException:
         with contextlib.suppress(Exception):  # do not mask the original error

@@ -9,8 +9,9 @@ from pathlib import Path
 
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, file_read_error
 from lms_desktop.client.files import printouts
+from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.people.names import sort_name
+from lms_desktop.client.people.names import clean_name, sort_name
 from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command
 from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
@@ -109,8 +110,8 @@ async def create_school(  # noqa: PLR0913
         NodeRequestError: This machine already has a school.
     """
     school = school.strip()
-    name = administrator_name.strip()
-    username = administrator_username.strip().lower()
+    name = clean_name(administrator_name)
+    username = normalize_username(administrator_username)
     _check_names(school, zone, name, username)
     node = await link.hello()
     if node.cluster_id is not None:

@@ -10,7 +10,8 @@ from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.people.names import sort_name
+from lms_desktop.client.formatting import normalize_username
+from lms_desktop.client.people.names import clean_name, sort_name
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
@@ -254,9 +255,11 @@ async def rename(
         ((row.id_hash, row.email_hash) for row in await list_accounts(session) if row.person == person),
         (b"", b""),
     )
-    name = " ".join(name.split())
-    surname = surname.strip()
-    command = PersonRename(person, name, username.strip().lower(), *hashes, surname, sort_name(name, surname))
+    name = clean_name(name)
+    surname = clean_name(surname)
+    command = PersonRename(
+        person, name, normalize_username(username), *hashes, surname, sort_name(name, surname)
+    )
     await _check_username_available(session, command.username, person)
     return await session.send(command, label=_("Change name and username"))
 
@@ -298,8 +301,8 @@ async def render_invitations_pdf(*, invitations: tuple[PrintableInvitation, ...]
 
 def _prepare_new_account(session: Session, person: NewPerson) -> tuple[PrintableInvitation, PersonAdd]:
     code = generate_invitation_code()
-    name = person.name.strip()
-    username = person.username.strip().lower()
+    name = clean_name(person.name)
+    username = normalize_username(person.username)
     key = derive_invitation_key(session.cluster_id, code)
     command = PersonAdd(
         name,

@@ -12,6 +12,7 @@ from shiboken6 import isValid
 
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.key_unlock import format_as_digits
 from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.cohorts.cohorts import list_cohorts
@@ -75,7 +76,7 @@ class InvitationsDialog(Dialog):
         self, parent: QWidget, context: PageContext, invitations: tuple[PrintableInvitation, ...]
     ) -> None:
         title = ngettext("Invitation", "{n} invitations", len(invitations)).format(n=len(invitations))
-        super().__init__(parent, "invitations", title, _("&Save as PDF ..."), context.messages, width=860)
+        super().__init__(parent, "invitations", title, _("&Save as PDF ..."), context.messages, width=1190)
         self._context = context
         self._invitations = invitations
         relabel(self.cancel_button, _("&Done"))
@@ -87,6 +88,7 @@ class InvitationsDialog(Dialog):
                 Column(_("Username"), lambda invitation: invitation.username, 140, muted=True),
                 Column(_("Class"), lambda invitation: ", ".join(invitation.classes), 70),
                 Column(_("Invitation code"), lambda invitation: invitation.code),
+                Column(_("Code in digits"), lambda invitation: format_as_digits(invitation.code), 330),
             ],
             identity=lambda invitation: invitation.username,
         )

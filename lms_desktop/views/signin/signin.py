@@ -108,7 +108,7 @@ class SignInView(QWidget):
         self.username = named(QLineEdit(), "signin.username", _("Username"))
         self.username.setPlaceholderText(_("e.g. ana.silva"))
         self.passphrase = secret_field("signin.passphrase", _("Passphrase"))
-        self.passphrase.setPlaceholderText(_("Words separated by spaces"))
+        self.passphrase.setPlaceholderText(_("Words separated by spaces, or digits"))
         self.show_passphrase = QCheckBox(_("Sho&w passphrase"))
         named(self.show_passphrase, "signin.show", _("Show passphrase"))
         self.show_passphrase.toggled.connect(self._reveal)
@@ -122,7 +122,7 @@ class SignInView(QWidget):
             on_click=lambda: self.set_invitation_mode(True),
         )
         self.invitation_code = named(QLineEdit(), "signin.invitation_code", _("Invitation code"))
-        self.invitation_code.setPlaceholderText(_("Seven words separated by spaces"))
+        self.invitation_code.setPlaceholderText(_("Seven words separated by spaces, or digits"))
         self.continue_button = button(
             _("&Continue"), "signin.continue", kind="primary", on_click=self._submit_invitation
         )
@@ -275,7 +275,12 @@ class PassphraseView(QWidget):
     confirmed = Signal()
 
     def __init__(self, name: str, username: str, passphrase: str, *, note: str = "") -> None:
+        from lms_desktop.client.key_unlock import format_as_digits  # lazy, for faster start-up
+
         super().__init__()
+        digits = label(format_as_digits(passphrase), "secret", wrap=True, selectable=True)
+        digits.setAlignment(Qt.AlignmentFlag.AlignCenter)
+        digits.setObjectName("passphrase.digits")
         self._passphrase_label = label(passphrase, "secret", wrap=True, selectable=True)
         self._passphrase_label.setAlignment(Qt.AlignmentFlag.AlignCenter)
         self._passphrase_label.setObjectName("passphrase.words")
@@ -301,13 +306,18 @@ class PassphraseView(QWidget):
         account = _("Your username: {username}").format(username=username)
         spelling = ". ".join(f"{word}: {', '.join(word.upper())}" for word in passphrase.split())
         words = _("Your passphrase: {passphrase}").format(passphrase=passphrase)
+        alternative = _("Or type these digits instead, from left to right:")
         # Orca does not speak a label's description.
-        self._passphrase_label.setAccessibleName(f"{words}. {spelling}. {account}. {text}")
+        self._passphrase_label.setAccessibleName(
+            f"{words}. {spelling}. {account}. {text} {alternative} {digits.text()}"
+        )
         card = Card(
             label(_("Welcome, {name}").format(name=name), "title", wrap=True),
             label(text, "muted", wrap=True),
             4,
             self._passphrase_label,
+            label(alternative, "muted", wrap=True),
+            digits,
             hbox(
                 label(account, "strong", selectable=True),
                 None,

@@ -90,6 +90,7 @@ def test_file_is_written_atomically(tmp_path: Path) -> None:
         ("C:\\work\\a.pdf", "C__work_a.pdf"),
         ("essay.pdf", "essay.pdf"),
         ("Students' copies", "Students' copies"),
+        ("प्रिया.pdf", "प्रिया.pdf"),
         ("...", "file.pdf"),
         ("доклад 1.pdf", "доклад 1.pdf"),
         ("a\x00b\n.pdf", "a_b_.pdf"),

@@ -15,6 +15,7 @@ from lms_desktop.config import Provisioning
 from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.trust.keyring import INVITATION_WORDS
+from lms_desktop.trust.wordlist import words_as_digits
 from lms_desktop.views.people.invitations import show_invitations
 from lms_desktop.views.signin.signin import PassphraseView
 from tests.views.actor import Actor
@@ -143,13 +144,13 @@ def test_window_title_names_page_except_when_locked(ines: Actor) -> None:
 
 def test_unsaved_invitations_reappear_after_unlock(ines: Actor, tmp_path: Path) -> None:
     invitations = tuple(
-        PrintableInvitation(name, name, Role.STUDENT, f"code of {name}", "S") for name in ("olga", "paul")
+        PrintableInvitation(name, name, Role.STUDENT, "abacus acorn", "S") for name in ("olga", "paul")
     )
     show_invitations(ines.page.context, invitations)
     ines.press("invitations.cancel")  # The first press only warns.
     ines.lock()
     ines.unlock("ines")
-    assert invitation_codes(ines) == {"olga": "code of olga", "paul": "code of paul"}
+    assert invitation_codes(ines) == {"olga": "abacus acorn", "paul": "abacus acorn"}
     ines.dialog("invitations").save_to(tmp_path / "invitations.pdf")
     ines.wait_for_text("Saved to ")
     ines.lock()
@@ -246,3 +247,41 @@ def test_join_with_forged_token_is_listed_as_rejected(ines: Actor, school, tmp_p
         assert [row.name for row in ines.page.table.rows.rows] == ["A"]
     finally:
         ines.run(asyncio.to_thread(intruder.close))
+
+
+def test_student_with_an_arabic_name_signs_in_with_digits_alone(
+    ines: Actor, open_app, tmp_path: Path
+) -> None:
+    arabic_digits = {ord("0") + digit: 0x660 + digit for digit in range(10)}
+    roster = tmp_path / "class.csv"
+    roster.write_text("\n".join(("الاسم;رقم الطالب", "أحمد حسن;2041", "ليلى علي;")), "cp1256")
+    ines.press("nav.people")
+    ines.page.import_file(roster)
+    ines.find("import.default_role").setCurrentText("Student")
+    ines.wait_for_text("get a new number as their username")
+    assert ines.find("import.sheet").currentText() == "Arabic (Windows)"
+    ines.press("import.ok", settle=False)
+    code = invitation_codes(ines)["2041"]
+    ines.dialog("invitations").accept()
+    ines.find("people.search").setText("احمد")
+    ines.wait_until(lambda: [row.username for row in ines.page.table.rows.rows] == ["2041"])
+
+    student: Actor = open_app("B")
+    view = student.window.sign_in_view
+    student.wait_until(lambda: not student.window.tasks.running)
+    view.username.setText("2041".translate(arabic_digits))
+    view.passphrase.setText(words_as_digits(code).translate(arabic_digits))
+    view.sign_in_button.click()
+    digits = student.find("passphrase.digits").text()
+    student.find("passphrase.written").click()
+    student.find("passphrase.continue").click()
+    student.settle()
+    student.run(student.window.session.unlock(passphrase=digits))
+
+
+def test_passphrase_in_digits_is_not_taken_for_the_pin(ines: Actor) -> None:
+    session = ines.window.session
+    session.set_pin("२७४९")
+    ines.run(session.unlock(passphrase="2749"))
+    digits = words_as_digits(get_demo_person(ines.school, "ines").passphrase)
+    ines.run(session.unlock(passphrase=digits.replace("-", "")))
