@@ -139,8 +139,11 @@ def build_release(python_dir: Path | None, certificate: Path | None) -> list[Pat
     import addon
     import deb
     import release
+    import strings
     import windows
 
+    if problems := list(strings.problems(release=True)):
+        raise SetupError("\n".join(["Correct these translations before a release:", *problems]))
     program, tutor = windows.build(python_dir, certificate, source_date())
     installers = {
         program: windows.BUNDLE,

@@ -38,7 +38,7 @@ STANDARD_LIBRARY_UNUSED = (
 EXCLUDED_HOOKS = ("pyi_rth_inspect", "pyi_rth_pkgutil", "pyi_rth_pyside6")
 """Unnecessary PyInstaller runtime hooks. The PySide6 hook would also load Qt into the node."""
 
-EXCLUDED_RESOURCES = ("README.md", "*.po", "web_build/*")
+EXCLUDED_RESOURCES = ("README.md", "*.po", "glossary.csv", "staff-modules.txt", "web_build/*")
 
 # Path suffixes in the bundle. The app uses only Qt Widgets with Qt's own style, so the virtual keyboard, the
 # GTK theme and embedded platforms are excluded. `without_orphans` then drops their libraries.

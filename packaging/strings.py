@@ -1,13 +1,16 @@
 """Extract translatable strings with Babel, merge them into each catalogue and compile the catalogues.
 
     python packaging/strings.py            update `resources/translations`
-    python packaging/strings.py --check    only report stale, missing or invalid translations
+    python packaging/strings.py --check    only report invalid translations
+    python packaging/strings.py --release  also report untranslated student strings
     python packaging/strings.py --compile  only compile the catalogues that changed
 
-Exits with 1 if a language is incomplete. Translators edit `messages.po` between runs.
+Exits with 1 if it reports a problem. Translators edit `messages.po` between runs.
 """
 
 import argparse
+import csv
+import gettext
 import io
 import os
 import re
@@ -21,10 +24,20 @@ from babel.messages.catalog import Catalog, Message
 from babel.messages.extract import extract_from_dir
 from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po, write_po
+from pathspec import GitIgnoreSpec
 
 ROOT = Path(__file__).resolve().parent.parent
 TRANSLATIONS = ROOT / "resources" / "translations"
-KEYWORDS = {"_": None, "N_": None, "translatable": None, "ngettext": (1, 2)}
+KEYWORDS = {"_": None, "N_": None, "translatable": None, "ngettext": (1, 2), "pgettext": ((1, "c"), 2)}
+STUDENT_COMMENT = "Students"
+"""The extracted comment of a string that students or parents can see."""
+NOT_PROSE = re.compile(r"\{[^{}]*\}|`[^`]*`|<[^<>]*>|--[\w-]+|lms-desktop[a-z ]*|LMS Desktop")
+"""Placeholders, code, markup, commands and the product's name."""
+MAX_COPIED_WORDS = 2
+"""A translation with more words than this must differ from the English."""
+
+Glossary = dict[str, list[str]]
+"""For each English term, the lower-case stems of which a translation must contain one."""
 
 UNDATED = datetime(1970, 1, 1, tzinfo=UTC)
 """A fixed date keeps the catalogues reproducible."""
@@ -41,8 +54,10 @@ def extracted() -> Catalog:
         comment_tags=("Translators:",),
         strip_comment_tags=True,
     )
-    for _file, _line, message, comments, _context in messages:
-        catalog.add(message, auto_comments=comments)
+    staff = GitIgnoreSpec.from_lines((TRANSLATIONS / "staff-modules.txt").read_text("utf-8").splitlines())
+    for file, _line, message, comments, context in messages:
+        audience = [] if staff.match_file(file) else [STUDENT_COMMENT]
+        catalog.add(message, auto_comments=[*audience, *comments], context=context)
     return catalog
 
 
@@ -75,7 +90,6 @@ def read(path: Path) -> Catalog:
     with path.open("rb") as file:
         catalog = read_po(file, locale=path.parts[-3])
     catalog.creation_date = catalog.revision_date = UNDATED
-    catalog.header_comment = f"# LMS Desktop in {catalog.locale.get_display_name('en')}."
     return catalog
 
 
@@ -89,39 +103,86 @@ def update() -> None:
     compile_catalogues()
 
 
-def problems() -> Iterator[str]:
-    """Yield a message for each stale file and each missing or invalid translation."""
-    template = extracted()
+def read_glossary(tag: str) -> Glossary:
+    """Return the checked terms of a language. A term without stems has several senses, and is left out."""
+    with (TRANSLATIONS / tag / "glossary.csv").open(encoding="utf-8", newline="") as file:
+        return {row["english"]: row["stems"].split("|") for row in csv.DictReader(file) if row["stems"]}
+
+
+def problems(*, release: bool = False) -> Iterator[str]:
+    """Yield a message for each invalid translation and, for a release, each missing student string."""
+    template = extracted() if release else Catalog()
     for path in languages():
         catalog = read(path)
         tag = str(catalog.locale)
-        for message in template:
-            if message.id:
-                yield from _problems(tag, message, catalog.get(message.id))
+        glossary = read_glossary(tag)
+        for message in filter(is_translated, catalog):
+            for problem in check_message(message, catalog, glossary):
+                yield f"{tag}: “{_texts(message.id)[0]}” {problem}."
+        for message in untranslated(template, catalog):
+            if STUDENT_COMMENT in message.auto_comments:
+                yield f"{tag}: “{_texts(message.id)[0]}” is not translated."
 
 
-def _problems(tag: str, source: Message, translated: Message | None) -> Iterator[str]:
-    texts = _texts(source.id)
-    name = f"{tag}: “{texts[0]}”"
-    translations = _texts(translated.string) if translated is not None else []
-    if translated is None or not translations or not all(translations):
+def is_translated(message: Message | None) -> bool:
+    """Return whether the app would show a translation. It ignores those marked fuzzy."""
+    return message is not None and bool(message.id) and any(_texts(message.string)) and not message.fuzzy
+
+
+def untranslated(template: Catalog, catalog: Catalog) -> list[Message]:
+    """Return the template's messages that the catalogue leaves in English."""
+    return [each for each in template if each.id and not is_translated(catalog.get(each.id, each.context))]
+
+
+def check_message(message: Message, catalog: Catalog, glossary: Glossary) -> Iterator[str]:
+    """Yield what is wrong with one translation, as predicates such as "has an unmatched brace"."""
+    sources = _texts(message.id)
+    forms = _texts(message.string)
+    if message.pluralizable and (len(forms) != catalog.num_plurals or not all(forms)):
+        yield f"needs {catalog.num_plurals} plural forms"
         return
-    if translated.fuzzy:
-        yield f"{name} is marked fuzzy."
-    fields = set().union(*map(_fields, texts))
-    for text in translations:
-        if not _fields(text) <= fields or (len(texts) == 1 and _fields(text) != fields):
-            yield f"{name} has different placeholders: “{text}”."
-        if _mnemonics(text) != _mnemonics(texts[0]):
-            yield f"{name} has a different number of mnemonics (&): “{text}”."
+    for index, form in enumerate(forms):
+        try:
+            if not _has_placeholders(form, sources, index, catalog):
+                yield f"has different placeholders: “{form}”"
+        except ValueError:
+            yield f"has an unmatched brace: “{form}”"
+        if _mnemonics(form) != _mnemonics(sources[0]):
+            yield f"has a different number of mnemonics (&): “{form}”"
+    yield from _check_wording(sources[-1], forms[-1], glossary)
+
+
+def _has_placeholders(form: str, sources: list[str], index: int, catalog: Catalog) -> bool:
+    """A plural form for just one positive number, such as Arabic's dual, may spell out the count."""
+    if not _fields(form) <= set().union(*map(_fields, sources)):
+        return False
+    missing = min(len(_fields(source) - _fields(form)) for source in sources)
+    if missing != 1 or len(sources) == 1:
+        return not missing
+    form_of = gettext.c2py(catalog.plural_expr)
+    return sum(form_of(count) == index for count in range(1, 200)) <= 1
+
+
+def _check_wording(source: str, translation: str, glossary: Glossary) -> Iterator[str]:
+    prose = NOT_PROSE.sub(" ", source).replace("&", "")
+    if translation == source and len(re.findall(r"[a-z]{2,}", prose)) > MAX_COPIED_WORDS:
+        yield "is a copy of the English"
+        return
+    english = prose.lower()
+    translated = translation.replace("&", "").lower()
+    for term, stems in glossary.items():
+        has_term = term in english and re.search(rf"\b{term}s?\b", english)
+        if has_term and not any(stem in translated for stem in stems):
+            yield f"does not use the glossary's term for “{term}”: “{translation}”"
 
 
 def _texts(value: str | Sequence[str] | None) -> list[str]:
     return [value] if isinstance(value, str) else list(value or ())
 
 
-def _fields(text: str) -> set[str]:
-    return {name for _text, name, _spec, _conversion in string.Formatter().parse(text) if name is not None}
+def _fields(text: str) -> set[tuple[str, str | None]]:
+    parts = string.Formatter().parse(text)
+    return {(name, spec) for _text, name, spec, _conversion in parts if name is not None}
 
 
 def _mnemonics(text: str) -> int:
@@ -131,15 +192,16 @@ def _mnemonics(text: str) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description="Update the translation catalogues.")
     parser.add_argument("--check", action="store_true", help="report problems without changing files")
+    parser.add_argument("--release", action="store_true", help="like --check, and require student strings")
     parser.add_argument("--compile", action="store_true", help="only compile the catalogues that changed")
     options = parser.parse_args()
     if options.compile:
         compile_catalogues()
         return 0
-    if not options.check:
+    if not (options.check or options.release):
         update()
-    errors = list(problems())
-    print("\n".join(errors) if errors else f"All {len(extracted())} strings are translated.")
+    errors = list(problems(release=options.release))
+    print("\n".join(errors) or "The translations are valid.")
     return 1 if errors else 0
 
 

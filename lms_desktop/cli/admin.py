@@ -41,7 +41,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
 from lms_desktop.client.user_folder import open_user_folder
 from lms_desktop.errors import Text, as_text, decode_line, translatable
-from lms_desktop.i18n import _, format_integer, set_language_from_environment
+from lms_desktop.i18n import _, format_integer, ngettext, set_language_from_environment
 from lms_desktop.node.backup import last_backup, plan
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.errors import NodeError
@@ -443,9 +443,11 @@ def describe_contents(counts: BackupCounts, index: int) -> str:
         bytes=format_integer(counts.bytes),
     )
     return (
-        _("{text}; {missing} files were missing on this computer").format(
-            text=text, missing=format_integer(counts.missing)
-        )
+        ngettext(
+            "{text}; {missing} file was missing on this computer",
+            "{text}; {missing} files were missing on this computer",
+            counts.missing,
+        ).format(text=text, missing=format_integer(counts.missing))
         if counts.missing
         else text
     )

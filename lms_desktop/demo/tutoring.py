@@ -14,7 +14,7 @@ from lms_desktop.client.tutor import safety, tutor
 from lms_desktop.client.tutor.exchanges import Exchange, has_supported_text
 from lms_desktop.demo.console import report
 from lms_desktop.demo.nodes import DemoError, DemoNode
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.node.tutoring.supervisor import RESTARTING_MESSAGE
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.tutor_messages import AnswerStatus
@@ -83,7 +83,9 @@ async def _wait_for_index(student: Session, course: int) -> None:
             break
         if now - reported > PROGRESS_S:
             reported = now
-            progress = _("Indexing: {done} of {total} documents").format(done=state.done, total=total)
+            progress = ngettext(
+                "Indexing: {done} of {total} document", "Indexing: {done} of {total} documents", total
+            ).format(done=state.done, total=total)
             if state.state in ("starting", "down"):
                 progress = str(state.message) or _("Starting")
             report(f"{progress} ({now - started:.0f} s)", indent=1)

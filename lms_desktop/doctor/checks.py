@@ -20,7 +20,7 @@ from lms_desktop.doctor.local_checks import (
     read_machines,
     redact_home,
 )
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.node.errors import DirectoryLockedError, NodeError
 from lms_desktop.node.machine.data_dir import LOCK_FILE, DataDirectory
 from lms_desktop.protocol.local import MachineInfo
@@ -156,7 +156,9 @@ def diagnose_peer(
         ]
     findings = []
     if len(matches) > 1:
-        text = _("{n} computers are named {name}.").format(n=len(matches), name=name)
+        text = ngettext(
+            "{n} computer is named {name}.", "{n} computers are named {name}.", len(matches)
+        ).format(n=len(matches), name=name)
         findings.append(
             Finding("machine", Health.NOTE, text, _("Give them unique names on the Computers page."))
         )

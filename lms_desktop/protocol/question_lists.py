@@ -4,7 +4,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from lms_desktop.i18n import _, format_integer
+from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.text.csv_table import MAX_BYTES, CsvFormatError, read_columns
 from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH, AnswerStatus
 
@@ -48,9 +48,11 @@ def validate_questions(questions: list[TrialQuestion]) -> list[TrialQuestion]:
         raise CsvFormatError(_("The list contains no questions."))
     if len(questions) > MAX_QUESTIONS:
         raise CsvFormatError(
-            _("The list contains {count} questions. The maximum is {most}.").format(
-                count=format_integer(len(questions)), most=format_integer(MAX_QUESTIONS)
-            )
+            ngettext(
+                "The list contains {count} question. The maximum is {most}.",
+                "The list contains {count} questions. The maximum is {most}.",
+                len(questions),
+            ).format(count=format_integer(len(questions)), most=format_integer(MAX_QUESTIONS))
         )
     for text in (text for question in questions for text in question):
         if len(text) > MAX_QUESTION_LENGTH:

@@ -24,7 +24,7 @@ from lms_desktop.client.files.integrity import content_problem, name_problem
 from lms_desktop.documents.office.conversion import inspect_document
 from lms_desktop.documents.pdf_check import check_header_and_trailer
 from lms_desktop.file_types import FileType, file_type
-from lms_desktop.i18n import N_, _, format_decimal, format_integer
+from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import (
     HAS_SUBPROCESSES,
@@ -259,9 +259,11 @@ def check_count(count: int, limit: int = MAX_FILES) -> None:
         raise InvalidInputError(_("No file selected."))
     if count > limit:
         raise InvalidInputError(
-            _("You selected {count} files. The maximum is {limit}.").format(
-                count=format_integer(count), limit=format_integer(limit)
-            ),
+            ngettext(
+                "You selected {count} file. The maximum is {limit}.",
+                "You selected {count} files. The maximum is {limit}.",
+                count,
+            ).format(count=format_integer(count), limit=format_integer(limit)),
             hint=_("Select only the files that you need."),
         )
 

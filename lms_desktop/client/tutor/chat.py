@@ -246,9 +246,10 @@ def _with_eta(position_text: str, eta_ms: int) -> str:
         return position_text
     if seconds < 90:
         return _("{position}, about {seconds} s").format(position=position_text, seconds=seconds)
-    return _("{position}, about {minutes} minutes").format(
-        position=position_text, minutes=round(seconds / 60)
-    )
+    minutes = round(seconds / 60)
+    return ngettext(
+        "{position}, about {minutes} minute", "{position}, about {minutes} minutes", minutes
+    ).format(position=position_text, minutes=minutes)
 
 
 class Chat:

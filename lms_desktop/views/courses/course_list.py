@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.session import Role
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.courses.dialogs import (
@@ -64,14 +64,12 @@ class CoursesPage(Page):
             self._lists.addWidget(Card(EmptyState("book", _("No courses yet"), message)))
 
     def _build_row(self, course: CourseRow) -> QWidget:
-        summary = _(
-            "{code}  ·  {students} students, {materials} materials, {assignments} assignments"
-        ).format(
-            code=course.content.code,
-            students=course.students,
-            materials=course.materials,
-            assignments=course.assignments,
+        counts = (
+            ngettext("{n} student", "{n} students", course.students).format(n=course.students),
+            ngettext("{n} material", "{n} materials", course.materials).format(n=course.materials),
+            ngettext("{n} assignment", "{n} assignments", course.assignments).format(n=course.assignments),
         )
+        summary = "  ·  ".join(filter(None, (course.content.code, *counts)))
         return list_row(
             f"courses.{course.course}",
             course.content.title,

@@ -9,7 +9,7 @@ from lms_desktop.client.tutor import tutor as api
 from lms_desktop.client.tutor.chat import (
     Chat,
 )
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 
 STATUS_POLL_MS = 2_000  # while the tutor is not ready
 READY_STATUS_POLL_MS = 10_000
@@ -24,9 +24,11 @@ def tutor_status_label(state: api.TutorState) -> tuple[str, str]:
         case "starting":
             return _("Tutor {where}: starting ...").format(where=where), "warning"
         case "indexing":
-            return _("Tutor {where}: indexing the course ({done} of {total} documents)").format(
-                where=where, done=state.done, total=state.total
-            ), "warning"
+            return ngettext(
+                "Tutor {where}: indexing the course ({done} of {total} document)",
+                "Tutor {where}: indexing the course ({done} of {total} documents)",
+                state.total,
+            ).format(where=where, done=state.done, total=state.total), "warning"
         case "ready" if where:
             ready = _("Tutor {where}, with {model}") if state.model else _("Tutor {where}")
             return ready.format(where=where, model=state.model), "success"

@@ -15,7 +15,7 @@ from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
-from lms_desktop.i18n import _, available_languages
+from lms_desktop.i18n import _, available_languages, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.home_access.settings import get_access_settings
@@ -68,7 +68,12 @@ class SettingsPage(Page):
         self.scheme.currentIndexChanged.connect(self._on_appearance)
         self.idle = DropDown("settings.idle", _("Lock when idle"))
         for minutes in IDLE_MINUTES:
-            self.idle.addItem(_("After {minutes} minutes").format(minutes=minutes), minutes)
+            self.idle.addItem(
+                ngettext("After {minutes} minute", "After {minutes} minutes", minutes).format(
+                    minutes=minutes
+                ),
+                minutes,
+            )
         self.idle.setCurrentIndex(IDLE_MINUTES.index(preferences.idle_minutes))
         self.idle.currentIndexChanged.connect(self._on_idle)
         self.scale = DropDown("settings.size", _("Display size"))

@@ -12,7 +12,7 @@ from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.formatting import format_datetime, format_exact_time, format_size, now_ms
 from lms_desktop.client.submissions import receipts as api
 from lms_desktop.errors import UserFacingError
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext
@@ -107,7 +107,9 @@ class ReceiptCard(Card):
         is_durable = receipt.state == ItemState.DURABLE
         tone = "success" if is_durable else "accent"
         if is_durable:
-            state = _("Synced to {machines} computers").format(machines=len(receipt.stored_on))
+            state = ngettext(
+                "Synced to {machines} computer", "Synced to {machines} computers", len(receipt.stored_on)
+            ).format(machines=len(receipt.stored_on))
         elif receipt.can_become_durable:
             state = _("{stored}; waiting to sync to one more").format(
                 stored=stored_text(len(receipt.stored_on))

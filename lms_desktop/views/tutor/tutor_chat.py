@@ -413,9 +413,11 @@ class TutorChatPage(Page):
         if is_checked and previous is not None and previous.is_running:
             announcement = current.reason
         elif current.sources and (previous is None or not previous.sources):
-            announcement = _("{count} passages found in the course materials").format(
-                count=len(current.sources)
-            )
+            announcement = ngettext(
+                "{count} passage found in the course materials",
+                "{count} passages found in the course materials",
+                len(current.sources),
+            ).format(count=len(current.sources))
         elif previous is not None and previous.is_running and not current.is_running:
             declined = current.status in (AnswerStatus.DECLINED, AnswerStatus.BORDERLINE)
             announcement = current.failure_message or (

@@ -9,7 +9,7 @@ from lms_desktop.client.formatting import normalize_username
 from lms_desktop.client.people.names import remove_direction_controls
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, normalize_label
 from lms_desktop.client.people.roster.files import RosterTable
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.people.people import Role
 from lms_desktop.school.schema import CommandError, Name, Title, Username, validate_field
 
@@ -132,9 +132,11 @@ class _RowParser:
         try:
             if any(cells[len(self._labels) :]):
                 raise _RowError(
-                    _("the row has {count} columns, but the header has {width}").format(
-                        count=len(cells), width=len(self._labels)
-                    )
+                    ngettext(
+                        "the row has {count} column, but the header has {width}",
+                        "the row has {count} columns, but the header has {width}",
+                        len(cells),
+                    ).format(count=len(cells), width=len(self._labels))
                 )
             _validate(entry)
             entry.active = all(_is_active(*value) for value in self._values(cells, RosterField.STATUS))

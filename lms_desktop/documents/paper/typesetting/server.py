@@ -35,7 +35,7 @@ from lms_desktop.documents.paper.typesetting.questions import (
     question_groups,
 )
 from lms_desktop.documents.paper.typesetting.text import TextContext, TextLayouts
-from lms_desktop.i18n import _, format_integer, set_language
+from lms_desktop.i18n import _, format_integer, ngettext, set_language
 from lms_desktop.system.pipe_server import serve_requests
 
 MAX_RUN_PAGES: Final = 5_000
@@ -176,9 +176,11 @@ class _RunPrinter:
         limit = MAX_PAGES - MAX_PAGES % 2 if self._job.options.duplex else MAX_PAGES
         if pages > limit:
             raise PrintError(
-                _("The test has {count} pages, and the limit is {limit}.").format(
-                    count=format_integer(pages), limit=limit
-                ),
+                ngettext(
+                    "The test has {count} page, and the limit is {limit}.",
+                    "The test has {count} pages, and the limit is {limit}.",
+                    pages,
+                ).format(count=format_integer(pages), limit=limit),
                 hint=_("Divide it into shorter tests."),
             )
         printed = sum(len(copy.pages) for copy in self._copies)

@@ -115,7 +115,9 @@ class QuizResultTabs:
         progress = await asyncio.to_thread(count_progress, results)
         self._queues.show_progress(progress)
         parts = (
-            _("{scripts} of {count} scripts").format(scripts=len(results.students), count=count),
+            ngettext("{scripts} of {count} script", "{scripts} of {count} scripts", count).format(
+                scripts=len(results.students), count=count
+            ),
             describe_unclear(progress.unclear),
             describe_ungraded(progress.ungraded) if progress.written else "",
             _("{drafts} to release").format(drafts=drafts),
