@@ -106,7 +106,7 @@ def main(
     data_dir = (options.data or machine_data_dir()).absolute()
     preferences = Preferences(user_data_dir())
     app = _create_application(preferences.scale_percent)
-    apply_language(app, preferences.language)
+    apply_language(app, preferences.interface_language)
     try:
         open_user_folder(user_data_dir())
     except UserFacingError as error:

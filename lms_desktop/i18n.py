@@ -20,7 +20,8 @@ from lms_desktop.resources import resource
 
 SOURCE_LANGUAGE = "en"
 """The language of the message IDs, which needs no catalogue."""
-
+REVIEWED_LANGUAGES = frozenset({SOURCE_LANGUAGE})
+"""The others are labelled as not yet reviewed by a native speaker."""
 
 _LANGUAGES = MappingProxyType(
     {
@@ -51,6 +52,11 @@ def _(message: str) -> str:
 def ngettext(singular: str, plural: str, n: int) -> str:
     """Translate a message with plural forms: `ngettext("{n} day", "{n} days", n).format(n=n)`."""
     return _active.catalogue.ngettext(singular, plural, n)
+
+
+def pgettext(context: str, message: str) -> str:
+    """Translate one sense of a message that has several: `pgettext("status", "Open")`."""
+    return _active.catalogue.pgettext(context, message)
 
 
 def N_(message: str) -> str:  # noqa: N802 - gettext convention

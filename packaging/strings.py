@@ -154,13 +154,15 @@ def check_message(message: Message, catalog: Catalog, glossary: Glossary) -> Ite
 
 def _has_placeholders(form: str, sources: list[str], index: int, catalog: Catalog) -> bool:
     """A plural form for just one positive number, such as Arabic's dual, may spell out the count."""
-    if not _fields(form) <= set().union(*map(_fields, sources)):
+    expected = set().union(*map(_fields, sources))
+    if _fields(form) == expected:
+        return True
+    if len(sources) == 1 or not _fields(form) < expected:
         return False
-    missing = min(len(_fields(source) - _fields(form)) for source in sources)
-    if missing != 1 or len(sources) == 1:
-        return not missing
     form_of = gettext.c2py(catalog.plural_expr)
-    return sum(form_of(count) == index for count in range(1, 200)) <= 1
+    is_for_one_number = sum(form_of(count) == index for count in range(1, 200)) <= 1
+    lacks_one_field = len(expected - _fields(form)) == 1
+    return _fields(form) == _fields(sources[1]) or (is_for_one_number and lacks_one_field)
 
 
 def _check_wording(source: str, translation: str, glossary: Glossary) -> Iterator[str]:

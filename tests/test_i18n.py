@@ -1,8 +1,7 @@
-"""All user-facing text is marked for translation, and the catalogues are complete."""
+"""All user-facing text is marked for translation, and the catalogues are valid."""
 
 import ast
 import dis
-import importlib.util
 import os
 import re
 import subprocess
@@ -10,9 +9,10 @@ import sys
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 from pathlib import Path
-from types import CodeType, ModuleType
+from types import CodeType
 
 import pytest
+import strings
 
 from lms_desktop import i18n
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -24,7 +24,7 @@ PACKAGE = ROOT / "lms_desktop"
 UI_MODULES = [*sorted((PACKAGE / "views").rglob("*.py")), PACKAGE / "app.py"]
 UI_MODULES += sorted((PACKAGE / "demo/launcher").glob("*.py"))
 UI_MODULES += sorted((PACKAGE / "web/screens").glob("*.py"))
-GETTEXT_FUNCTIONS = {"_", "N_", "ngettext"}
+GETTEXT_FUNCTIONS = {"_", "N_", "ngettext", "pgettext"}
 EXEMPT_FILES = {"theme.py", "icons.py"}
 """These contain style sheets, icons and font names."""
 
@@ -44,36 +44,81 @@ def _french() -> Iterator[None]:
     i18n.set_language("en")
 
 
-@pytest.fixture(scope="module", name="strings")
-def _strings() -> ModuleType:
-    spec = importlib.util.spec_from_file_location("strings_of_the_program", ROOT / "packaging" / "strings.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
-
-
-def test_catalogues_are_current_and_complete(strings: ModuleType) -> None:
+def test_catalogues_are_valid() -> None:
     assert list(strings.problems()) == []
 
 
-def test_missing_fuzzy_and_mismatched_translations_are_reported(strings: ModuleType) -> None:
-    template = strings.Catalog(locale="fr")
-    source_message = template.add("&Save {name}")
-    for translated, fuzzy, expected in (
-        ("&Enregistrer {name}", True, "fuzzy"),
-        ("&Enregistrer {nom}", False, "placeholders"),
-        ("Enregistrer {name}", False, "mnemonics"),
-    ):
-        message = strings.Message("&Save {name}", translated, flags=["fuzzy"] if fuzzy else [])
-        assert expected in " ".join(strings._problems("fr", source_message, message))
-    assert not list(
-        strings._problems("fr", source_message, strings.Message("&Save {name}", "&Enregistrer {name}"))
-    )
+def test_every_language_has_a_catalogue() -> None:
+    assert {path.parts[-3] for path in strings.languages()} == set(i18n.available_languages()) - {"en"}
 
 
-def test_french_has_no_break_spaces_before_double_punctuation(strings: ModuleType) -> None:
+DAYS = ("{n} day", "{n} days")
+
+
+@pytest.mark.parametrize(
+    ("tag", "source", "translation", "expected"),
+    [
+        ("es", "&Save {name}", "&Guardar {name}", ""),
+        ("es", "&Save {name}", "&Guardar {nombre}", "has different placeholders"),
+        ("es", "&Save {name}", "&Guardar", "has different placeholders"),
+        ("es", "&Save {name}", "&Guardar {name:d}", "has different placeholders"),
+        ("es", "&Save {name}", "&Guardar {name", "has an unmatched brace"),
+        ("es", "&Save {name}", "Guardar {name}", "has a different number of mnemonics (&)"),
+        ("es", "Save all your work", "Save all your work", "is a copy of the English"),
+        ("es", "{name}: {size} MB", "{name}: {size} MB", ""),
+        ("es", "My c&ourses", "Mis cu&rsos", ""),
+        ("es", "Open {course}", "Abrir {course}", ""),
+        ("es", "My courses", "Mis materias", "does not use the glossary's term for “course”"),
+        ("ar", DAYS, ("{n} يوم", "{n} أيام"), "needs 6 plural forms"),
+        ("ar", DAYS, ("{n} يوم", "يوم", "يومان", "{n} أيام", "{n} يومًا", "{n} يوم"), ""),
+        (
+            "ar",
+            DAYS,
+            ("{n} يوم", "يوم", "يومان", "أيام", "{n} يومًا", "{n} يوم"),
+            "has different placeholders",
+        ),
+        ("ar", ("A day", "{n} days"), ("يوم",) * 5 + ("{n} يوم",), "has different placeholders"),
+    ],
+)
+def test_faulty_translation_is_reported(tag: str, source, translation, expected: str) -> None:
+    message = strings.Message(source, translation)
+    problems = strings.check_message(message, strings.Catalog(locale=tag), {"course": ["curso"]})
+    assert next(problems, "").partition(":")[0] == expected
+
+
+def test_only_a_release_needs_translations_and_only_of_student_strings(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    files = {
+        "lms_desktop/submit.py": '_("New")\n_("Shared")\n_("Unsure")\n_("Done")',
+        "lms_desktop/grading.py": '_("Shared")\n_("Release")',
+        "staff-modules.txt": "/grading.py",
+        "es/glossary.csv": "english,translation,stems,source",
+        "es/LC_MESSAGES/messages.po": 'msgid "Done"\nmsgstr "Listo"\n\n#, fuzzy\nmsgid "Unsure"\nmsgstr "No"',
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text + "\n")
+    monkeypatch.setattr(strings, "ROOT", tmp_path)
+    monkeypatch.setattr(strings, "TRANSLATIONS", tmp_path)
+    assert list(strings.problems()) == []
+    missing = [f"es: “{text}” is not translated." for text in ("New", "Shared", "Unsure")]
+    assert sorted(strings.problems(release=True)) == missing
+
+
+@pytest.mark.parametrize("tag", i18n.available_languages())
+def test_translated_date_patterns_show_the_day_and_the_year(tag: str) -> None:
+    i18n.set_language(tag)
+    try:
+        for format_date in (i18n.format_short_date, i18n.format_long_date, i18n.format_formal_date):
+            assert re.findall(r"\d+", format_date(datetime(2026, 5, 1))) == ["1", "2026"]
+        for format_date in (i18n.format_short_date, i18n.format_long_date):
+            assert re.findall(r"\d+", format_date(datetime(2026, 5, 23), year=False)) == ["23"]
+    finally:
+        i18n.set_language("en")
+
+
+def test_french_has_no_break_spaces_before_double_punctuation() -> None:
     catalog = strings.read(next(path for path in strings.languages() if path.parts[-3] == "fr"))
     texts = [text for message in catalog if message.id for text in strings._texts(message.string)]
     assert len(texts) > 1_000
@@ -170,7 +215,7 @@ CLASS_AS_CLUSTER = re.compile(
 """To instructors, "the class" means the students, so it must not refer to the cluster."""
 
 
-def test_the_word_class_never_refers_to_the_cluster(strings: ModuleType, codes: list[CodeType]) -> None:
+def test_the_word_class_never_refers_to_the_cluster(codes: list[CodeType]) -> None:
     for code in codes:  # includes untranslated messages
         for text in _texts(code.co_consts):
             assert not CLASS_AS_CLUSTER.search(text), f"{code.co_filename}: {text}"

@@ -52,6 +52,7 @@ class SetupStatus:
     school: str
     machine_name: str
     message: str = ""
+    locale: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +84,7 @@ async def get_setup_status(link: NodeClient) -> SetupStatus:
         school = []
     if not school or node.machine is None:
         return SetupStatus(SetupStage.JOINING, node.school or "", node.machine_name, message)
-    return SetupStatus(SetupStage.READY, school[0].name, node.machine_name)
+    return SetupStatus(SetupStage.READY, school[0].name, node.machine_name, locale=school[0].locale)
 
 
 async def create_school(  # noqa: PLR0913

@@ -33,6 +33,8 @@ class WizardHost(Protocol):
 
     def set_school_name(self, school: str) -> None: ...
 
+    def choose_language(self, tag: str) -> None: ...
+
     def open_session(self, session: Session) -> None: ...
 
     def run_for_view(self, work: Callable[[], Coroutine[Any, Any, None]], view: Any) -> asyncio.Task[Any]: ...
@@ -45,6 +47,7 @@ class FirstRunWizard:
         self._window = window
         self._view = WelcomeView(machine)
         self._view.create_requested.connect(self._create_school)
+        self._view.language_chosen.connect(window.choose_language)
         self._view.join_requested.connect(self._join)
         self._view.restore_view.folder_selected.connect(self._find_backups)
         self._view.restore_view.restore_requested.connect(self._restore)

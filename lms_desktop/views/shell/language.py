@@ -9,7 +9,7 @@ from lms_desktop.i18n import set_language
 
 
 def apply_language(app: QApplication, language: str) -> str:
-    """Install translations and the default locale. Call before creating the first window.
+    """Install translations and the default locale. Existing widgets keep their text.
 
     Args:
         language: A language tag, or "" for the system language.
@@ -22,7 +22,8 @@ def apply_language(app: QApplication, language: str) -> str:
     tag = set_language(requested)
     locale = system if QLocale(tag).language() == system.language() else QLocale(tag)
     QLocale.setDefault(locale)
-    translator = QTranslator(app)
+    translator = app.findChild(QTranslator) or QTranslator(app)
+    app.removeTranslator(translator)
     if translator.load(locale, "qtbase", "_", QLibraryInfo.path(QLibraryInfo.LibraryPath.TranslationsPath)):
         app.installTranslator(translator)
     return tag

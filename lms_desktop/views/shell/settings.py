@@ -15,7 +15,7 @@ from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
-from lms_desktop.i18n import _, available_languages, ngettext
+from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.home_access.settings import get_access_settings
@@ -82,10 +82,14 @@ class SettingsPage(Page):
         self.scale.setCurrentIndex(SCALE_PERCENTAGES.index(preferences.scale_percent))
         self.scale.currentIndexChanged.connect(self._on_appearance)
         self.language = DropDown("settings.language", _("Language"))
-        self.language.addItem(_("System default"), "")
+        self.language.addItem(_("School default"), "")
         for tag, native_name in available_languages().items():
             self.language.addItem(native_name, tag)
         self.language.setCurrentIndex(self.language.findData(preferences.language))
+        self._review_notice = label(
+            _("This translation has not yet been reviewed by a native speaker."), "small", wrap=True
+        )
+        self._show_review_notice()
         self.language.currentIndexChanged.connect(self._on_language)
         self.notifications = named(
             QCheckBox(_("Show &desktop notifications")),
@@ -143,8 +147,9 @@ class SettingsPage(Page):
                         form_field(
                             _("Lan&guage"),
                             self.language,
-                            _("Takes effect after you restart LMS Desktop."),
+                            _("Takes effect after you sign out."),
                         ),
+                        self._review_notice,
                         gap=12,
                     ),
                     Card(
@@ -263,6 +268,11 @@ class SettingsPage(Page):
 
     def _on_language(self) -> None:
         self.context.preferences.language = self.language.currentData()
+        self._show_review_notice()
+
+    def _show_review_notice(self) -> None:
+        language = self.context.preferences.interface_language or current_language()
+        set_visible(self._review_notice, language not in REVIEWED_LANGUAGES)
 
     def _on_idle(self, index: int) -> None:
         self.context.preferences.idle_minutes = IDLE_MINUTES[index]

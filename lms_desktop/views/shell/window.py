@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from PySide6.QtCore import QEvent, QSize, QTimer
 from PySide6.QtGui import QCloseEvent, QPaintEvent
-from PySide6.QtWidgets import QStackedWidget, QWidget
+from PySide6.QtWidgets import QApplication, QStackedWidget, QWidget
 
 from lms_desktop.client.errors import ClientError, FileWriteError, NodeUnreachableError
 from lms_desktop.errors import UserFacingError
@@ -24,6 +24,7 @@ from lms_desktop.i18n import _
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.shell.catch_up import CatchUpBanner
 from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_clocks
+from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.widgets.common import EmptyState, button, named, vbox
@@ -96,6 +97,7 @@ class AppWindow(QWidget):
         self.user_data = user_data
         self._preferences = preferences
         self._intervals = intervals or Intervals()
+        self._language = preferences.interface_language
         self._machine = ""
         self._school = ""
         self._stack = QStackedWidget()
@@ -107,6 +109,7 @@ class AppWindow(QWidget):
         self.sign_in_view = SignInView()
         self.sign_in_view.sign_in_requested.connect(self._sign_in)
         self.sign_in_view.invitation_entered.connect(self._use_invitation)
+        self.sign_in_view.language_chosen.connect(self.choose_language)
         self.sign_in_view.back_to_locked.connect(lambda: self._show_lock_screen())
         self.shutdown_guard.status_changed.connect(self.sign_in_view.show_node_status)
         self._stack.addWidget(self.sign_in_view)
@@ -248,6 +251,8 @@ class AppWindow(QWidget):
         """Show the sign-in form or the shell if the machine is set up, and otherwise the first-run wizard."""
         from lms_desktop.client.machines.setup import SetupStage
 
+        self._preferences.school_language = status.locale
+        self._update_language()
         self._machine = status.machine_name
         self.status_bar.set_machine_name(self._machine)
         self.set_school_name(status.school)
@@ -261,6 +266,23 @@ class AppWindow(QWidget):
         from lms_desktop.views.shell.first_run import FirstRunWizard
 
         self._first_run_wizard = FirstRunWizard(self, status.machine_name)
+
+    def choose_language(self, tag: str) -> None:
+        """Save the interface language, and show the sign-in form or the wizard in it."""
+        self._preferences.language = tag
+        self._update_language()
+        if self._stack.currentWidget() is not self.sign_in_view:
+            self.tasks.start(self._wait_for_stage(), key="stage")
+
+    def _update_language(self) -> None:
+        """Apply a changed language, unless a session's pages exist in the previous one."""
+        language = self._preferences.interface_language
+        if language == self._language or self.session is not None or self.tasks.is_running("attempt"):
+            return
+        self._language = language
+        apply_language(QApplication.instance(), language)
+        self.sign_in_view.retranslate()
+        self.set_school_name(self._school)
 
     def on_node_failed(self, reason: str, on_retry: Callable[[], None]) -> None:
         """Show why the node could not start, with a button to try again."""
@@ -328,7 +350,7 @@ class AppWindow(QWidget):
             if self._stack.currentWidget() is view and not self.tasks.is_running("school_account"):
                 self.tasks.start(school.offer(), key="school_account")
 
-        view.school_account.button.clicked.connect(lambda: self.run_for_view(sign_in, view))
+        view.school_account_chosen.connect(lambda: self.run_for_view(sign_in, view))
         self._stack.currentChanged.connect(offer)
         # The grant may not have synced yet, or the home folder may not be mounted yet.
         self.shutdown_guard.status_changed.connect(
@@ -542,6 +564,7 @@ class AppWindow(QWidget):
                 view.school_account.button.setFocus()
 
     def _show_sign_in(self) -> None:
+        self._update_language()
         self.sign_in_view.reset()
         self.sign_in_view.set_locked_user(self._person())
         self.show_view(self.sign_in_view)
@@ -655,6 +678,7 @@ class AppWindow(QWidget):
         session = self.session
         self.session = None
         if session is not None:
+            self._preferences.school_language = session.school_locale.tag
             session.sign_out()
 
     async def shutdown(self) -> None:

@@ -30,6 +30,7 @@ from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, secre
 from lms_desktop.views.widgets.fields import passphrase_typo_label
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.language_button import language_button
 from lms_desktop.views.widgets.notifications import describe_error
 
 if TYPE_CHECKING:
@@ -97,14 +98,37 @@ class SignInView(QWidget):
     sign_in_requested = Signal(str, str)
     invitation_entered = Signal(str)
     back_to_locked = Signal()
+    school_account_chosen = Signal()
+    language_chosen = Signal(str)
 
     def __init__(self) -> None:
         super().__init__()
+        self._page = self._build_page()
+        self.setLayout(vbox(self._page))
+
+    def retranslate(self) -> None:
+        """Rebuild the form in the active language, and keep what has been typed."""
+        typed = [edit.text() for edit in self._edits()]
+        is_invitation = bool(self._forms.currentIndex())
+        self._page.hide()
+        self._page.deleteLater()
+        self._page = self._build_page()
+        self.layout().addWidget(self._page)
+        for edit, text in zip(self._edits(), typed, strict=True):
+            edit.setText(text)
+        self.set_invitation_mode(is_invitation)
+
+    def _edits(self) -> tuple[QLineEdit, ...]:
+        return self.username, self.passphrase, self.invitation_code
+
+    def _build_page(self) -> QWidget:
+        self._language = language_button("signin.language", self.language_chosen.emit)
         self._school = label("", "title", wrap=True)
         self._machine = label("", "muted")
         self.connection_warning = Banner("", "warning")
         self.problem = FormErrorBanner(self)
         self.school_account = SchoolAccountPanel("signin.school_account")
+        self.school_account.button.clicked.connect(self.school_account_chosen)
         self.username = named(QLineEdit(), "signin.username", _("Username"))
         self.username.setPlaceholderText(_("e.g. ana.silva"))
         self.passphrase = secret_field("signin.passphrase", _("Passphrase"))
@@ -173,16 +197,16 @@ class SignInView(QWidget):
             4,
             self.school_account,
             self._forms,
-            hbox(None, self._locked, None),
+            hbox(None, self._locked, self._language, None),
             self.problem,
             self.connection_warning,
             gap=12,
             padding=28,
         )
-        self.setLayout(vbox(CentredPage(card)))
         chain_enter_key(self.sign_in_button, self.username, self.passphrase)
         chain_enter_key(self.continue_button, self.invitation_code)
         self.show_school("", "")
+        return CentredPage(card)
 
     def show_school(self, school: str, machine: str) -> None:
         """Show the school and computer names. Both are empty while the node is starting."""
@@ -202,6 +226,7 @@ class SignInView(QWidget):
     def set_locked_user(self, person: Person | None) -> None:
         """Show a link back to this person's locked session, or hide it if `person` is None."""
         self._locked.setVisible(person is not None)
+        self._language.setVisible(person is None)  # a locked session keeps its language
         relabel(
             self._locked,
             _("Back to {name} (locked)").format(name=escape_mnemonics(person.name)) if person else _("Back"),
@@ -209,7 +234,7 @@ class SignInView(QWidget):
 
     def reset(self) -> None:
         """Clear all fields and return to the passphrase form."""
-        for edit in (self.username, self.passphrase, self.invitation_code):
+        for edit in self._edits():
             edit.clear()
         self.show_passphrase.setChecked(False)
         self.set_busy(False)

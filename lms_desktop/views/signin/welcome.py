@@ -28,6 +28,7 @@ from lms_desktop.views.widgets.dialogs import FormErrorBanner, choose_save_path,
 from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.language_button import language_button
 from lms_desktop.views.widgets.notifications import describe_error
 
 DEMO_COOLDOWN_MS = 20_000  # long enough for the demo window to open
@@ -38,6 +39,7 @@ class WelcomeView(QWidget):
 
     create_requested = Signal(str, str, str, str, object)  # school, zone, name, username, kit path
     join_requested = Signal(object)  # path of the provisioning file
+    language_chosen = Signal(str)
 
     def __init__(self, machine: str) -> None:
         super().__init__()
@@ -106,6 +108,7 @@ class WelcomeView(QWidget):
                 lambda: self.show_page(3),
             ),
             self._demo,
+            hbox(None, language_button("welcome.language", self.language_chosen.emit), None),
             self._demo_banner,
             gap=12,
             padding=32,

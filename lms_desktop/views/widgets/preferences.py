@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 from PySide6.QtCore import QByteArray, QSettings
 
-from lms_desktop.i18n import available_languages
+from lms_desktop.i18n import available_languages, find_language
 
 IDLE_MINUTES = (2, 5, 10, 15, 30)
 SCALE_PERCENTAGES = (100, 125, 150, 175, 200)
@@ -44,13 +44,28 @@ class Preferences:
 
     @property
     def language(self) -> str:
-        """A supported language tag, or "" for the system language."""
+        """A supported language tag, or "" if the user has not chosen one."""
         value = str(self._store.value("language", ""))
         return value if value in available_languages() else ""
 
     @language.setter
     def language(self, value: str) -> None:
         self._store.setValue("language", value)
+
+    @property
+    def school_language(self) -> str:
+        """The school's locale when the node last responded, so that the app can start in its language."""
+        return str(self._store.value("school_language", ""))
+
+    @school_language.setter
+    def school_language(self, value: str) -> None:
+        if value != self.school_language:
+            self._store.setValue("school_language", value)
+
+    @property
+    def interface_language(self) -> str:
+        """The chosen language, or else the school's if it is supported, or else "" for the system's."""
+        return self.language or find_language(self.school_language) or ""
 
     @property
     def idle_minutes(self) -> int:

@@ -18,6 +18,7 @@ from lms_desktop.views.widgets.common import (
     label,
     named,
     plain_tooltip,
+    relabel,
     wrap_layout,
 )
 from lms_desktop.views.widgets.icons import IconLabel
@@ -97,6 +98,7 @@ class StatusMessage(Banner):
         return self._label
 
     def _update_details(self) -> None:
+        relabel(self._details, _("Details"))  # the bar outlives a change of language
         self._details.setVisible(self.has_details())
 
     def has_details(self) -> bool:
@@ -139,7 +141,6 @@ class StatusBar(QFrame):
         # They share what the toast leaves, so that its buttons stay in place.
         conditions_box.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
         self._machine = label("", "small")
-        self._machine.setToolTip(_("This computer"))
         machine = hbox(IconLabel("machine", "muted", 14), self._machine, gap=6, margins=(12, 0, 16, 0))
         self.setLayout(hbox(toasts, conditions_box, machine, gap=2, stretch=1))
 
@@ -150,3 +151,4 @@ class StatusBar(QFrame):
     def set_machine_name(self, name: str) -> None:
         """Show which computer this is."""
         self._machine.setText(name)
+        self._machine.setToolTip(_("This computer"))

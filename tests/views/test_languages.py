@@ -1,36 +1,38 @@
-"""The French UI has translated text, unique mnemonics and no clipped labels."""
+"""In every language, the UI has translated text, unique mnemonics and no clipped labels."""
 
 from __future__ import annotations
 
 import re
+from pathlib import Path
 
 import pytest
-from PySide6.QtWidgets import QWidget
+import strings
+from PySide6.QtWidgets import QAbstractButton, QDialog, QLabel, QWidget
 
 from lms_desktop import i18n
+from lms_desktop.client.session import Role
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.tables import PADDING, Table
-from tests.screens.attempts import capture_attempt
-from tests.screens.item_bank import item_bank_screens
-from tests.screens.paper_scoring import paper_scoring_screens
-from tests.screens.quiz_results import quiz_result_screens
-from tests.screens.workspace import workspace_screens
+from tests.screens.languages import PSEUDO, PseudoCatalogue, use_language
 from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
 from tests.views.clipping import find_clipped_text
-from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
+from tests.views.school import WINDOW_SIZE
 from tests.views.test_accessibility import DIALOGS, MACHINE_BY_USER, first_course, reachable_routes
-from tests.views.test_screen_tour import Inspector, format_problems
+from tests.views.test_screen_tour import TOUR_TIMEOUT_S, Inspector, format_problems, run_tour
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(TOUR_TIMEOUT_S + 300)]
+
+STAFF_MARK = "¤"
 
 TOLERANCE_PX = 2  # allows for rounding in font metrics
 
 
-@pytest.fixture(autouse=True)
-def _french(themed_app) -> None:
-    i18n.set_language("fr")
+@pytest.fixture(params=[tag for tag in i18n.available_languages() if tag != i18n.SOURCE_LANGUAGE])
+def language(themed_app, request: pytest.FixtureRequest) -> None:
+    use_language(themed_app, request.param)
 
 
 def find_clipped_columns(root: QWidget) -> list[str]:
@@ -55,6 +57,7 @@ def find_problems(root: QWidget, where: object) -> list[str]:
 
 
 def test_student_sign_in_and_submission_in_french(open_app) -> None:
+    i18n.set_language("fr")
     actor: Actor = open_app("B")
     actor.wait_for_text("Nom d’&utilisateur")
     assert actor.window.sign_in_view.sign_in_button.text() == "&Se connecter"
@@ -80,7 +83,8 @@ def test_student_sign_in_and_submission_in_french(open_app) -> None:
 
 
 @pytest.mark.parametrize("username", MACHINE_BY_USER)
-def test_french_pages_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
+@pytest.mark.usefixtures("language")
+def test_pages_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
     actor: Actor = open_app(MACHINE_BY_USER[username]).sign_in(username)
     problems = []
     for route in reachable_routes(actor):
@@ -91,7 +95,8 @@ def test_french_pages_have_unique_mnemonics_and_no_clipping(open_app, username: 
 
 
 @pytest.mark.parametrize("username", ["omar", "ines"])
-def test_french_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
+@pytest.mark.usefixtures("language")
+def test_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
     actor: Actor = open_app(MACHINE_BY_USER[username]).sign_in(username)
     problems = []
     for name, (owner, make_dialog) in DIALOGS.items():
@@ -104,27 +109,44 @@ def test_french_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username
     assert not problems, "\n".join(problems)
 
 
-class FrenchInspector(Inspector):
+class LanguageInspector(Inspector):
     """Checks scenes of the screenshot tour, including their tables."""
 
     def find_problems(self, root: QWidget) -> list[str]:
         return [*find_mnemonic_clashes(root), *find_clipped_text(root), *find_clipped_columns(root)]
 
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        super().capture(name, widget, dialog)
+        session = widget.session if isinstance(widget, AppWindow) else None
+        if session is None or session.person.role is not Role.STUDENT:
+            return
+        for child in filter(QWidget.isVisible, widget.findChildren(QWidget)):
+            text = child.text() if isinstance(child, QLabel | QAbstractButton) else child.accessibleName()
+            if STAFF_MARK in text:
+                self.problems.setdefault(f"a student sees a staff string: {text}", name)
 
-TOURS = {
-    "exam": lambda camera, actor: capture_attempt(camera, actor.school),
-    "quiz results": lambda camera, actor: quiz_result_screens(camera, actor.school),
-    "paper scoring": lambda camera, actor: paper_scoring_screens(camera, actor.school),
-    "item bank": lambda camera, actor: item_bank_screens(camera, actor.window),
-    "workspace and live class": lambda camera, actor: workspace_screens(
-        camera, actor.school, actor.window, first_course(actor).row.course
-    ),
-}
+
+@pytest.mark.usefixtures("cluster", "tutor_host", "language")
+def test_scenes_have_unique_mnemonics_and_no_clipping(school, run, tmp_path: Path) -> None:
+    inspector = LanguageInspector(WINDOW_SIZE)
+    run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
 
 
-@pytest.mark.parametrize("tour", TOURS)
-def test_french_lessons_have_unique_mnemonics_and_no_clipping(open_app, tour: str) -> None:
-    actor, camera = open_app("C").sign_in("omar"), FrenchInspector(WINDOW_SIZE)
-    actor.run(TOURS[tour](camera, actor), timeout_s=SEED_TIMEOUT_S)
-    assert camera.visited
-    assert not camera.problems, format_problems(camera)
+@pytest.mark.usefixtures("cluster", "tutor_host")
+def test_pseudo_language_fits_and_students_see_only_student_strings(
+    themed_app, school, run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    messages = [each for each in strings.extracted() if strings.STUDENT_COMMENT in each.auto_comments]
+    student_strings = {text for message in messages for text in strings._texts(message.id)}
+    lengthen = PseudoCatalogue.gettext
+
+    def mark(catalogue: PseudoCatalogue, message: str) -> str:
+        text = lengthen(catalogue, message)
+        return text if message in student_strings else text.replace(" ", STAFF_MARK, 1)
+
+    monkeypatch.setattr(PseudoCatalogue, "gettext", mark)
+    use_language(themed_app, PSEUDO)
+    inspector = LanguageInspector(WINDOW_SIZE)
+    run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
