@@ -33,8 +33,8 @@ STUDENT_COMMENT = "Students"
 """The extracted comment of a string that students or parents can see."""
 NOT_PROSE = re.compile(r"\{[^{}]*\}|`[^`]*`|<[^<>]*>|--[\w-]+|lms-desktop[a-z ]*|LMS Desktop")
 """Placeholders, code, markup, commands and the product's name."""
-MAX_COPIED_WORDS = 2
-"""A translation with more words than this must differ from the English."""
+PHRASE = re.compile(r"[a-z]+ [a-z]+ [a-z]+")
+"""Three words in a row. Shorter text may be the same in two languages."""
 
 Glossary = dict[str, list[str]]
 """For each English term, the lower-case stems of which a translation must contain one."""
@@ -167,7 +167,7 @@ def _has_placeholders(form: str, sources: list[str], index: int, catalog: Catalo
 
 def _check_wording(source: str, translation: str, glossary: Glossary) -> Iterator[str]:
     prose = NOT_PROSE.sub(" ", source).replace("&", "")
-    if translation == source and len(re.findall(r"[a-z]{2,}", prose)) > MAX_COPIED_WORDS:
+    if translation == source and PHRASE.search(prose):
         yield "is a copy of the English"
         return
     english = prose.lower()

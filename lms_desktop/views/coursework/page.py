@@ -24,7 +24,7 @@ from lms_desktop.client.paper.print_runs import load_print_runs
 from lms_desktop.client.paper.review import has_scripts
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, pgettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.school.courses.courses import CourseRow
@@ -104,7 +104,9 @@ class CourseworkPage(Page):
         self._deleted = Banner("", "warning", restore)
         self._preview = button(_("View as student"), "coursework.preview", on_click=self._open_preview)
         self._live = button(_("Live class view"), "coursework.live", on_click=partial(self._open, "live"))
-        self._grade = button(_("&Grade"), "coursework.grade", on_click=partial(self._open, "grading"))
+        self._grade = button(
+            pgettext("verb", "&Grade"), "coursework.grade", on_click=partial(self._open, "grading")
+        )
         self._print = button(_("Print ..."), "coursework.print", on_click=self._open_print_dialog)
         self._scripts = button(_("Scripts"), "coursework.scripts", on_click=partial(self._open, "scripts"))
         self._scripts.setToolTip(_("Import scans, and sort their pages by student"))

@@ -12,7 +12,7 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.documents.preview.content import Formula
 from lms_desktop.documents.preview.embeds import MAX_IMAGE_SIDE, render_embed
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, pgettext
 from lms_desktop.school.limits import MAX_LINK_LENGTH
 from lms_desktop.text.html_blocks import Span, delimit_tex
 from lms_desktop.text.html_to_markdown import web_link
@@ -53,7 +53,9 @@ class FormulaDialog(Dialog):
     def __init__(
         self, parent: QWidget, context: PageContext, span: Span, on_done: Callable[[Span], None]
     ) -> None:
-        super().__init__(parent, "formula_dialog", _("Formula"), _("OK"), context.messages, width=600)
+        super().__init__(
+            parent, "formula_dialog", _("Formula"), pgettext("button", "OK"), context.messages, width=600
+        )
         self._span = span
         self._on_done = on_done
         self.tex = line_edit("formula_dialog.tex", _("Formula in LaTeX"), _undelimited(span.text), 4_000)
@@ -116,7 +118,7 @@ class ImageDialog(Dialog):
     def __init__(
         self, parent: QWidget, context: PageContext, span: Span, on_done: Callable[[Span], None]
     ) -> None:
-        super().__init__(parent, "image_dialog", _("Image"), _("OK"), context.messages)
+        super().__init__(parent, "image_dialog", _("Image"), pgettext("button", "OK"), context.messages)
         description = line_edit(
             "image_dialog.alt", _("Alt text"), span.text, max(MAX_WORDING_LENGTH, len(span.text))
         )
@@ -143,7 +145,7 @@ class TextLinkDialog(Dialog):
     def __init__(
         self, parent: QWidget, context: PageContext, course: int, span: Span, on_done: Callable[[Span], None]
     ) -> None:
-        super().__init__(parent, "text_link", _("Link"), _("OK"), context.messages)
+        super().__init__(parent, "text_link", _("Link"), pgettext("button", "OK"), context.messages)
         self._span = span
         self._on_done = on_done
         self._titles: dict[str, str] = {}

@@ -33,7 +33,7 @@ from lms_desktop.documents.preview.content import Formula, FormulaImage, ImageOu
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
 from lms_desktop.documents.preview.formula_check import formula_problems
 from lms_desktop.errors import UserFacingError
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.text.editable import MarkdownWriter, is_editable, normalise, read_html
@@ -304,7 +304,14 @@ class RichTextEdit(QTextEdit):
         """The dialog is modal, so that the form cannot be saved without what is being pasted."""
         host = self.host
         bar = named(QProgressBar(maximum=0, textVisible=False), "paste_dialog.progress", _("Progress"))
-        dialog = Dialog(self, "paste_dialog", _("Inserting ..."), _("OK"), host.context.messages, width=360)
+        dialog = Dialog(
+            self,
+            "paste_dialog",
+            _("Inserting ..."),
+            pgettext("button", "OK"),
+            host.context.messages,
+            width=360,
+        )
         dialog.add(bar)
         dialog.submit_button.hide()
 

@@ -15,7 +15,7 @@ from lms_desktop.client.grading.regrade_requests import (
     clean_message,
     reply_to_request,
 )
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.grading.regrade_requests import (
     MAX_WINDOW_DAYS,
     PAPER_WINDOW_DAYS,
@@ -111,10 +111,10 @@ class RegradeReplyDialog(Dialog):
         if self._new_grade is not None:
             effect = _("Replying also releases the updated grade: {after} instead of {before}.")
         before = format_points((row.released_grade or grade).points)
-        self._text = text_edit("regrade_reply.text", _("Reply"), "", 100)
+        self._text = text_edit("regrade_reply.text", pgettext("noun", "Reply"), "", 100)
         self.add(
             thread_card(thread),
-            form_field(_("Reply"), self._text),
+            form_field(pgettext("noun", "Reply"), self._text),
             Banner(effect.format(before=before, after=format_points(grade.points))),
         )
         if self._new_grade is not None:

@@ -13,7 +13,7 @@ from lms_desktop.client.machines.disaster_recovery import plan_recovery
 from lms_desktop.client.machines.updates import UpdateProgress, format_names, upgrade_rules_version
 from lms_desktop.client.session import Role
 from lms_desktop.documents.text.markup import message_to_plain_text
-from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
+from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext, pgettext
 from lms_desktop.protocol.local import MachineInfo, NodeStatus, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import CPU_DEVICE
@@ -273,7 +273,7 @@ class MachinesPage(Page):
                     muted=True,
                 ),
                 Column(
-                    _("Version"),
+                    pgettext("software", "Version"),
                     lambda item: item.version or (_("Older") if self._version_tone(item) else ""),
                     80,
                     tone=self._version_tone,

@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QTabWidget, QWidget
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.messages import threads as api
 from lms_desktop.client.messages.threads import MessageThread, PublishedAnswer, ThreadSummary
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, pgettext
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.messages.thread_view import ThreadPage, format_title, format_topic, state_badge
 from lms_desktop.views.screen.page import PageContext, Route
@@ -62,7 +62,12 @@ class StudentMessagesPage(ThreadPage):
             "questions.class",
             _("Class answers"),
             [
-                Column(_("Question"), lambda answer: answer.title, strong=True, tip=format_topic),
+                Column(
+                    pgettext("asked by a student", "Question"),
+                    lambda answer: answer.title,
+                    strong=True,
+                    tip=format_topic,
+                ),
                 Column("", lambda answer: _("New") if answer.new else "", 64, tone=lambda _: "accent"),
                 Column(
                     _("Date"),

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.pile import PilePage
 from lms_desktop.client.paper.review import PileIssue, PileIssueKind
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.views.paper.dialogs import AttachPagesDialog, IdentifyPageDialog
 from lms_desktop.views.paper.editor import PileEditor
 from lms_desktop.views.paper.images import ScanImages
@@ -111,7 +111,11 @@ class ReviewTab(QWidget):
             Column(_("Details"), self._describe, tip=self._describe),
         ]
         self.table = Table(
-            "scripts.issues", _("Review"), columns, identity=lambda issue: issue.identity, sortable=False
+            "scripts.issues",
+            pgettext("noun", "Review"),
+            columns,
+            identity=lambda issue: issue.identity,
+            sortable=False,
         )
         self.table.row_selected.connect(lambda _issue: self._show_issue())
         self.table.row_activated.connect(lambda _issue: self.focusNextChild())
@@ -122,7 +126,7 @@ class ReviewTab(QWidget):
         remedies = wrap_layout(self._remedies)
         detail = wrap_layout(vbox(remedies, self._advice, hbox(self.left, self.right), stretch=2))
         body = make_splitter(
-            "scripts.review_panes", _("Review"), self.table, detail, sizes=(480, 820), gap=12
+            "scripts.review_panes", pgettext("noun", "Review"), self.table, detail, sizes=(480, 820), gap=12
         )
         self.setLayout(vbox(body, margins=(0, 8, 0, 0)))
 

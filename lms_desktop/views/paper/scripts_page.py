@@ -14,7 +14,7 @@ from lms_desktop.client.grading.rubrics import are_names_hidden
 from lms_desktop.client.grading.script_questions import ScriptProgress, count_progress
 from lms_desktop.client.paper.import_job import ScanImportJob, take_unfinished_import
 from lms_desktop.client.paper.review import PaperStep
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.paper.editor import PileEditor
@@ -111,7 +111,7 @@ class ScriptsPage(Page):
         self._print.clicked.connect(lambda: self.tasks.start(self._open_print_dialog(), busy=self._print))
         self._import = button(_("&Import scans ..."), "scripts.import", on_click=self.imports.choose_files)
         self._confirm = button(_("Co&nfirm"), "scripts.confirm", on_click=self._confirm_scripts)
-        self._grade = button(_("&Grade"), "scripts.grade", on_click=self._open_grading)
+        self._grade = button(pgettext("verb", "&Grade"), "scripts.grade", on_click=self._open_grading)
         self._next = reserve_space(button("", "scripts.next", kind="primary", on_click=self._take_next_step))
         self._undo = icon_button("undo", "scripts.undo", _("Undo"), self.editor.undo)
         shortcut(self, "Ctrl+Z", self.editor.undo, inside=True)
@@ -149,7 +149,7 @@ class ScriptsPage(Page):
         named(self.tabs.tabBar(), "scripts.tab_bar", _("Tabs"))
         self.tabs.addTab(self.imports, _("Import"))
         self.tabs.addTab(self.pages, _("Pages"))
-        self.tabs.addTab(self.review, _("Review"))
+        self.tabs.addTab(self.review, pgettext("noun", "Review"))
         self.tabs.currentChanged.connect(lambda _index: self._show_notice())
 
     def _build_cover(self) -> EmptyState:
@@ -231,7 +231,7 @@ class ScriptsPage(Page):
         self.pages.show_pile()
         self.review.show_pile()
         count = len(review.open_issues)
-        self.tabs.setTabText(2, _("Review ({n})").format(n=count) if count else _("Review"))
+        self.tabs.setTabText(2, _("Review ({n})").format(n=count) if count else pgettext("noun", "Review"))
         self.tabs.setTabVisible(0, review.can_sort)
         self.tabs.setTabEnabled(0, review.can_sort)
         self._show_step()

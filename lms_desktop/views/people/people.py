@@ -17,7 +17,7 @@ from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.people.roster.importer import open_roster
 from lms_desktop.client.session import Role
 from lms_desktop.client.students.taught import list_taught_students
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import _, ngettext, pgettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.cohorts.cohorts import list_cohorts
@@ -45,7 +45,7 @@ def get_account_badge(person: AccountRow) -> tuple[str, str]:
     if not person.active:
         return _("Deactivated"), "danger"
     if person.shares_username:
-        return _("Duplicate"), "danger"
+        return pgettext("noun", "Duplicate"), "danger"
     invited = person.invitation is not None
     if person.has_signed_in:
         return (_("Reinvited"), "warning") if invited else (_("Active"), "success")

@@ -16,7 +16,7 @@ from lms_desktop.client.records import read_blob
 from lms_desktop.client.report_cards import class_cards, signing
 from lms_desktop.client.report_cards.class_cards import CardLine, CardSheet, CardState
 from lms_desktop.client.report_cards.wording import describe_card_changes, format_attendance, format_grade
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.report_cards.cards import CardSubject
 from lms_desktop.views.report_cards.card_view import CheckCardDialog, subject_card
@@ -373,7 +373,7 @@ def _cell_text(course: int, line: CardLine) -> str:
         return ""
     if cell.report is not None:
         return format_grade(cell.report.figures, cell.report.override)
-    return _("Unreadable") if cell.is_unreadable else _("Missing")
+    return _("Unreadable") if cell.is_unreadable else pgettext("term grade", "Missing")
 
 
 def _cell_tone(course: int, line: CardLine) -> str:

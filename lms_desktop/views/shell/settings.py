@@ -15,7 +15,7 @@ from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
-from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext
+from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
 from lms_desktop.school import limits
 from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.home_access.settings import get_access_settings
@@ -115,7 +115,7 @@ class SettingsPage(Page):
             (_("School"), self._school),
             (_("Time zone"), self._zone),
             (
-                _("Version"),
+                pgettext("software", "Version"),
                 label(_("LMS Desktop {version}").format(version=__version__), selectable=True),
             ),
         )

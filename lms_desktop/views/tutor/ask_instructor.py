@@ -8,7 +8,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.messages import threads as api
 from lms_desktop.client.tutor.conversations import Conversation
-from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.i18n import _, format_integer, ngettext, pgettext
 from lms_desktop.school import limits
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext, Route
@@ -103,7 +103,7 @@ class AskInstructorDialog(Dialog):
             self.add(form_field(_("C&ourse"), self.course))
             self.tasks.start(self._load_courses(), on_error=self.show_error)
         self.add(
-            form_field(_("&Question"), self.text),
+            form_field(pgettext("asked by a student", "&Question"), self.text),
             self._length_label,
             self.link_conversation,
             self.visibility_note,

@@ -16,7 +16,7 @@ from lms_desktop.client.tutor.reviews import (
     load_class_skills,
     load_own_skills,
 )
-from lms_desktop.i18n import _, format_short_date, ngettext
+from lms_desktop.i18n import _, format_short_date, ngettext, pgettext
 from lms_desktop.school.courses.courses import MemberRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.screen.student_links import student_link
@@ -178,7 +178,7 @@ def _create_skills_table() -> Table[ClassSkill]:
             right=True,
             key=lambda row: row.struggling_count,
         ),
-        _tally_column(_("Correct"), lambda row: row.checked),
+        _tally_column(pgettext("count", "Correct"), lambda row: row.checked),
         _tally_column(_("Self-marked correct"), lambda row: row.self_marked),
     ]
     return Table("skills.skills", _("Skills"), columns, identity=lambda row: row.skill)
@@ -201,7 +201,7 @@ def _create_students_table(context: PageContext) -> Table[StudentSkill]:
         ),
         _day_column(_("Last practised"), lambda row: row[1].last_practised),
         _day_column(_("Next review"), lambda row: row[1].next_review),
-        _tally_column(_("Correct"), lambda row: row[1].checked),
+        _tally_column(pgettext("count", "Correct"), lambda row: row[1].checked),
         _tally_column(_("Self-marked correct"), lambda row: row[1].self_marked),
     ]
     return Table("skills.students", _("Students"), columns, identity=lambda row: row[0].person)

@@ -22,7 +22,7 @@ from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
-from lms_desktop.i18n import N_, _, format_integer, ngettext
+from lms_desktop.i18n import N_, _, format_integer, ngettext, pgettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.tutor.tutor import TutorMode, TutorPolicyRow
@@ -648,7 +648,7 @@ class ConversationHistoryDialog(Dialog):
                     muted=True,
                 ),
                 Column(
-                    _("Questions"),
+                    pgettext("asked by a student", "Questions"),
                     lambda conversation: str(len(conversation.exchanges)),
                     60,
                     right=True,

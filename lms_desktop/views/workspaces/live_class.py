@@ -8,7 +8,7 @@ from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.programming.suites import has_suite
 from lms_desktop.client.workspaces.presence import StudentActivity, load_activity, lower_hand
-from lms_desktop.i18n import _, ngettext
+from lms_desktop.i18n import _, ngettext, pgettext
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.quizzes.monitor.dialogs import send
 from lms_desktop.views.quizzes.monitor.students import format_duration
@@ -118,7 +118,9 @@ class LiveClassPage(Page):
         self._clear = button(
             _("Clear selection"), "live.clear", kind="link", on_click=self.table.clearSelection
         )
-        grade = button(_("&Grade"), "live.grade", icon_name="grading", on_click=lambda: self._grade(None))
+        grade = button(
+            pgettext("verb", "&Grade"), "live.grade", icon_name="grading", on_click=lambda: self._grade(None)
+        )
         hint = _(
             "Students are here once they open this assignment. "
             "Press F9 to hide names and grades for the projector."

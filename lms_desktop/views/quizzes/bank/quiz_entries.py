@@ -20,7 +20,7 @@ from lms_desktop.assessment.quiz import (
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, format_points_with_unit, parse_points
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, pgettext
 from lms_desktop.views.quizzes.bank.browser import (
     QuestionBrowser,
     category_drop_down,
@@ -75,7 +75,7 @@ class RandomDrawDialog(Dialog):
         draw: RandomDraw,
         on_done: Callable[[RandomDraw], None],
     ) -> None:
-        super().__init__(parent, "draw_dialog", _("Random draw"), _("OK"), context.messages)
+        super().__init__(parent, "draw_dialog", _("Random draw"), pgettext("button", "OK"), context.messages)
         category = category_drop_down("draw_dialog.category", bank)
         category.setCurrentIndex(max(category.findData(draw.category), 0))
         if draw.items:

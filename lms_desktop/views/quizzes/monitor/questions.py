@@ -20,7 +20,7 @@ from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.proctoring import withdraw_question
 from lms_desktop.client.quizzes.publishing import replace_answer_key
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.views.corrections import offering_corrections
 from lms_desktop.views.quizzes.items.answer_widget import captioned
@@ -259,7 +259,7 @@ class ItemAnalysisTab(QWidget):
         editor.add_pinned(also_bank)
         also_bank.setVisible(source is not None)
         if not self._results.quiz.settings.practice:
-            relabel(editor.submit_button, _("Regrade"))
+            relabel(editor.submit_button, pgettext("verb", "Regrade"))
         editor.open()
 
 
