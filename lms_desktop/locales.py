@@ -13,6 +13,7 @@ from lms_desktop.resources import resource
 
 LocaleTag = Annotated[str, Meta(max_length=16, pattern=r"\A([a-z]{2,3}(_[A-Za-z0-9]{2,4}){1,2})?\Z")]
 """A CLDR identifier with a region, such as "es_MX" or "sr_Latn_RS", or "" if none has been chosen."""
+_BUNDLED_SCRIPTS: Final = ("Arab", "Cyrl", "Deva", "Grek", "Latn")
 
 
 class Locale(NamedTuple):
@@ -22,7 +23,7 @@ class Locale(NamedTuple):
         name: In the language itself, such as "español (México)".
         script: An ISO 15924 code, such as "Latn", "Arab" or "Deva".
         direction: "ltr" or "rtl".
-        decimal: The decimal separator that goes with the digits 0 to 9.
+        decimal: The decimal separator that goes with the digits 0 to 9: a point or a comma.
         group: The thousands separator that goes with them.
         currency: The sign of the region's currency, such as "R$".
     """
@@ -42,12 +43,21 @@ class Locale(NamedTuple):
         return self.tag.partition("_")[0]
 
     @property
+    def title(self) -> str:
+        """Its English name, followed by its own if the bundled fonts have its script."""
+        if self.script not in _BUNDLED_SCRIPTS or self.language == "en":
+            return self.english_name
+        return f"{self.english_name} – {self.name}"
+
+    @property
     def is_right_to_left(self) -> bool:
         return self.direction == "rtl"
 
 
 NO_LOCALE: Final = Locale()
 """Neither the course nor the school has chosen one. Its tag, language and script are empty."""
+DECIMAL_COMMA: Final = Locale(decimal=",", group=" ")
+"""Like `NO_LOCALE`, but both "1,500" and "1.500" are 1.5."""
 
 
 @cache

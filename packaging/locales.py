@@ -4,6 +4,7 @@ Babel's data for all locales would add 9 MB to the installers and to the web pag
 that an update of Babel cannot change how an answer is read.
 """
 
+import re
 from pathlib import Path
 
 from babel import Locale, localedata, numbers
@@ -32,8 +33,8 @@ def describe(locale: Locale) -> list[str]:
         locale.english_name or str(locale),
         likely_script(locale),
         locale.text_direction,
-        numbers.get_decimal_symbol(locale),
-        numbers.get_group_symbol(locale),
+        numbers.get_decimal_symbol(locale).replace("\N{ARABIC DECIMAL SEPARATOR}", "."),
+        re.sub("[\N{ARABIC COMMA}\N{REVERSED COMMA}]", ",", numbers.get_group_symbol(locale)),
         numbers.get_currency_symbol(currencies[0], locale) if currencies else "",
     ]
 

@@ -14,17 +14,24 @@ from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Response
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.assessment.types.base import FULL_CREDIT
-from lms_desktop.wire import Record
+from lms_desktop.locales import LocaleTag
+from lms_desktop.wire import Record, Since
 
 MAX_COMMENT_LENGTH: Final = 5_000
 MarkComment = Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)]
 
 
 class ResponseMark(Record):
-    """What a grader gave one response. `points`, if set, takes precedence over the answer key."""
+    """What a grader gave one response.
+
+    Attributes:
+        points: If set, they take precedence over the answer key.
+        locale: If set, it replaces `Response.locale`: staff accepted a preview after the course's changed.
+    """
 
     points: ItemPoints | None = None
     comment: MarkComment = ""
+    locale: Annotated[LocaleTag, Since(2)] = ""
 
 
 class ResponseResult(Record):
@@ -83,6 +90,8 @@ def score_response(
     Args:
         is_known: See `AnswerOrigin.is_known`.
     """
+    if mark.locale:
+        response = replace(response, locale=mark.locale)
     review = item.review(response, prompt.points) if is_known else item.review_unknown(response)
     is_manual = review.points is None and (response.is_answered or not is_known) and bool(prompt.fields)
     if mark.points is not None:

@@ -1,4 +1,8 @@
-"""Reads typed numbers exactly: `1,5`, `1 500`, `3/2`, `1 1/2`, `1½`, `3e8`, `3x10^8` and `g = 9.81 m/s²`."""
+"""Reads typed numbers exactly: `1,5`, `1 500`, `3/2`, `1 1/2`, `1½`, `3e8`, `3x10^8` and `g = 9.81 m/s²`.
+
+Both a point and a comma can be the decimal separator. The locale decides only what the form cannot, such as
+`25.000`. Answer keys are stored with a decimal point, so they mean the same in every course.
+"""
 
 import re
 import unicodedata
@@ -7,18 +11,32 @@ from fractions import Fraction
 from typing import Final, NamedTuple
 
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
+from lms_desktop.locales import NO_LOCALE, Locale
+from lms_desktop.text.folding import fold_digits
 
 SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
 _TO_SUPERSCRIPTS: Final = str.maketrans("0123456789-", "⁰¹²³⁴⁵⁶⁷⁸⁹⁻")
 VULGAR_FRACTION: Final = "[¼-¾⅐-⅞]"
-_LETTERS: Final = "A-Za-zÀ-ÖØ-öø-ω"
+_LETTERS: Final = "A-Za-zÀ-ÖØ-öø-ωЀ-џ\u0621-\u064a\u0900-\u0963"  # Latin, Greek, Cyrillic, Arabic, Devanagari
 LEADING_NAME: Final = re.compile(
     rf"\A(?![{_LETTERS}]{{2}}[\w']*\()(?P<name>[{_LETTERS}][{_LETTERS}0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?"
 )
 """The start of `v = 1.5` or `f(x) = 2x`. A function's name is one letter, because `ln(y) = 2` is unsolved."""
 _SIGNS: Final = str.maketrans("−–⁄’⋅", "--/'·")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
+_ARABIC_SIGNS: Final = str.maketrans(
+    {"\N{ARABIC THOUSANDS SEPARATOR}": "'", "\N{ARABIC COMMA}": ",", "\N{ARABIC PERCENT SIGN}": "%"}
+)
+_AMBIGUOUS: Final = re.compile(r"[1-9]\d{0,2}(?P<separator>[.,])\d{3}")
+_COMMA_GROUPS: Final = re.compile(r"([1-9]\d{0,2}(,\d{3})+|[1-9]\d?(,\d\d)+,\d{3})(\.\d*)?")
+"""Thousands, or India's lakhs and crores."""
+_POINT_GROUPS: Final = re.compile(r"[1-9]\d{0,2}(\.\d{3})+(,\d*)?")
+_PREFIXED: Final = re.compile(r"(?P<sign>-?)(?P<prefix>[^-+\d ]+?) ?(?P<number>[-+]? ?[.,]?\d.*)")
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
+_MANTISSA: Final = re.compile(
+    rf"(?<![\d.,])(\d)[.,](?=\d{{3}} ?(?:[eE][-+−]?\d|[xX×*·⋅] ?(?:{_POWER}|10[⁰¹²³⁴-⁹⁻⁺])))"
+)
+"""The start of scientific notation, such as `6.022e23`, in which nobody separates thousands."""
 _NUMBER: Final = re.compile(
     rf"(?P<sign>[-+]?) ?(?:(?:(?P<whole>\d+) )??(?P<top>{_DECIMAL}) ?/ ?(?P<bottom>-?{_DECIMAL})"
     rf"|(?:(?P<mantissa>{_DECIMAL}) ?(?:[eE]|[xX×*·] ?{_POWER})|{_POWER})"
@@ -42,21 +60,63 @@ class Quantity(NamedTuple):
 
 def normalise_unit(unit: str) -> str:
     """Return the form in which units are compared. Case matters: mW is not MW."""
+    unit = unicodedata.normalize("NFC", plain_digits(unit)).replace("\N{ARABIC TATWEEL}", "")
     return re.sub(r"[\s*·^]", "", unit.translate(SUPERSCRIPTS).translate(_SIGNS)).replace("µ", "μ")
 
 
-def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None:
+def plain_digits(text: str, locale: Locale = NO_LOCALE) -> str:
+    """Write any script's digits and the Arabic number signs in ASCII, and drop direction marks."""
+    if text.isascii():
+        return text
+    return fold_digits(text).translate(_ARABIC_SIGNS).replace("\N{ARABIC DECIMAL SEPARATOR}", locale.decimal)
+
+
+def normalise_numbers(text: str, locale: Locale) -> str:
+    """Return `plain_digits`, with the locale's decimal separator in scientific notation."""
+    text = plain_digits(text, locale)
+    return _MANTISSA.sub(rf"\1{locale.decimal}", text) if locale.tag else text
+
+
+def ambiguous_separators(text: str) -> list[str]:
+    """Return the separators whose meaning depends on the locale: "." for `25.000`, and none for `2.5`."""
+    text = plain_digits(text.replace("\N{ARABIC DECIMAL SEPARATOR}", ""))
+    matches = map(_AMBIGUOUS.fullmatch, re.findall(_DECIMAL, _MANTISSA.sub("", text)))
+    return sorted({match["separator"] for match in matches if match})
+
+
+def delocalise_numbers(text: str, locale: Locale) -> str:
+    """Rewrite the numbers that an author typed as an answer key stores them. Malformed ones stay as typed."""
+
+    def rewrite(number: re.Match[str]) -> str:
+        plain = _plain_decimal(number[0], locale)
+        return plain if re.search("[.,]", number[0]) and plain.count(".") <= 1 else number[0]
+
+    text = normalise_numbers(text, locale)
+    return re.sub(_DECIMAL, rewrite, text) if locale.tag else text
+
+
+def localise_numbers(text: str, locale: Locale) -> str:
+    """Rewrite the numbers of an answer key, so that they have the same values when read in `locale`."""
+
+    def rewrite(number: re.Match[str]) -> str:
+        is_decimal = number[0].count(".") == 1 and "," not in number[0]
+        return number[0].replace(".", locale.decimal) if is_decimal else number[0]
+
+    return re.sub(_DECIMAL, rewrite, text)
+
+
+def parse_quantity(text: str, locale: Locale = NO_LOCALE) -> Quantity | None:
     """Read a number with an optional unit, or return None.
 
     Args:
         text: What was typed. Either a point or a comma may be the decimal separator.
-        decimal_comma: Read the ambiguous "1,500" as 1.5 instead of 1500.
+        locale: "1,500" and "1.500" are 1500 if they have its thousands separator, and otherwise 1.5.
     """
-    text = re.sub(r"[^\D0-9]", lambda digit: str(int(digit[0])), text)  # such as Arabic-Indic digits
+    text = normalise_numbers(text, locale)
     text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
     text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
     text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(SUPERSCRIPTS), text)
-    text = re.sub(r"^(-?)([$€£¥]) ?(.*)$", r"\1\3 \2", text)
+    text = _move_prefix(text, locale)
     if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
         return None
     whole = match["whole"]
@@ -65,14 +125,25 @@ def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None
     if mixed and not whole and int(mixed[2]) < int(mixed[3]):  # a proper fraction, not a group of thousands
         whole = mixed[1]
         top = mixed[2]
-    digits = _plain_decimal(top or match["mantissa"] or match["plain"] or "1", decimal_comma)
+    digits = _plain_decimal(top or match["mantissa"] or match["plain"] or "1", locale)
     try:
-        value = Fraction(digits) / Fraction(_plain_decimal(match["bottom"] or "1", decimal_comma))
+        value = Fraction(digits) / Fraction(_plain_decimal(match["bottom"] or "1", locale))
     except (ValueError, ZeroDivisionError):
         return None
     value = (value + int(whole or 0)) * Fraction(10) ** int(match["exponent"] or 0)
     figures = range(0) if top else _count_figures(digits)
     return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "", figures)
+
+
+def _move_prefix(text: str, locale: Locale) -> str:
+    """Put a leading currency or percent sign, such as that of "R$ 12", after the number."""
+    match = _PREFIXED.fullmatch(text)
+    if match is None:
+        return text
+    prefix = match["prefix"]
+    if unicodedata.category(prefix[-1]) == "Sc" or prefix in ("%", fold_digits(locale.currency)):
+        return f"{match['sign']}{match['number']} {prefix}"
+    return text
 
 
 def _count_figures(digits: str) -> range:
@@ -82,12 +153,13 @@ def _count_figures(digits: str) -> range:
     return range(len(fewest), len(significant) + 1)
 
 
-def _plain_decimal(text: str, decimal_comma: bool) -> str:
+def _plain_decimal(text: str, locale: Locale) -> str:
     """Remove thousands separators, and make the decimal separator a point."""
-    is_ambiguous = text.count(",") == 1 and "." not in text
-    if re.fullmatch(r"[1-9]\d{0,2}(,\d{3})+(\.\d*)?", text) and not (decimal_comma and is_ambiguous):
+    if _AMBIGUOUS.fullmatch(text):
+        text = text.replace(locale.group, "")
+    elif _COMMA_GROUPS.fullmatch(text):
         text = text.replace(",", "")
-    elif re.fullmatch(r"[1-9]\d{0,2}((\.\d{3})+,\d*|(\.\d{3}){2,})", text):
+    elif _POINT_GROUPS.fullmatch(text):
         text = text.replace(".", "")
     return re.sub("[ ']", "", text).replace(",", ".")
 

@@ -5,6 +5,7 @@ from typing import Annotated, Final, Literal, Self
 from msgspec import Meta
 from msgspec.structs import replace
 
+from lms_desktop.locales import DECIMAL_COMMA, Locale, LocaleTag, get_locale
 from lms_desktop.wire import Count, Record, Since
 
 MAX_TEXT_LENGTH: Final = 100_000
@@ -107,12 +108,20 @@ class Response(Record):
         item: `ItemPrompt.item`.
         values: One per field: the typed text, or the chosen option IDs separated by commas.
         decimal_comma: The student's language writes 1.5 as "1,5", so "1,500" was shown to them as 1.5.
+            It applies only without `locale`.
+        locale: The course's when the student answered. Numbers are scored as they were shown then.
     """
 
     item: Count
     values: Annotated[tuple[Annotated[str, Meta(max_length=MAX_ESSAY_LENGTH)], ...], PARTS] = ()
     files: Annotated[tuple[ResponseFile, ...], Meta(max_length=MAX_RESPONSE_FILES)] = ()
     decimal_comma: bool = False
+    locale: Annotated[LocaleTag, Since(2)] = ""
+
+    @property
+    def number_locale(self) -> Locale:
+        """The locale in which its numbers are read."""
+        return DECIMAL_COMMA if self.decimal_comma and not self.locale else get_locale(self.locale)
 
     @property
     def is_answered(self) -> bool:

@@ -5,11 +5,17 @@ from typing import Final, NamedTuple
 
 from lms_desktop.assessment.algebra.expressions import format_expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
-from lms_desktop.assessment.numbers import format_number, parse_quantity
+from lms_desktop.assessment.numbers import (
+    ambiguous_separators,
+    format_number,
+    localise_numbers,
+    parse_quantity,
+)
 from lms_desktop.assessment.prompts import AnswerField, ItemPrompt, Response
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.numeric import Numeric, accepted_quantity
 from lms_desktop.i18n import N_, _, decimal_separator, ngettext
+from lms_desktop.locales import Locale
 
 FORM_TITLES: Final = {
     "any": N_("Any equivalent form"),
@@ -17,6 +23,13 @@ FORM_TITLES: Final = {
     "collected": N_("Expanded, with like terms collected"),
     "factorised": N_("Factorised"),
 }
+_SEPARATOR_NOTES: Final = {
+    (".", True): N_("Here the point separates thousands."),
+    (",", True): N_("Here the comma separates thousands."),
+    (".", False): N_("Here the point starts the decimals."),
+    (",", False): N_("Here the comma starts the decimals."),
+}
+"""By the separator, and whether it is the locale's thousands separator."""
 
 
 class Reading(NamedTuple):
@@ -26,21 +39,36 @@ class Reading(NamedTuple):
     is_unreadable: bool = False
 
 
-def read_input(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
+def read_input(text: str, field: AnswerField, locale: Locale) -> Reading:
     """Describe a number or an expression. Other fields are taken literally, so their reading is empty."""
     if field.kind == Numeric.kind():
-        return _read_number(text, field, decimal_comma)
+        return _read_number(text, field, locale)
     if field.kind == Algebraic.kind():
-        return _read_expression(text, field, decimal_comma)
+        return _read_expression(text, field, locale)
     return Reading()
 
 
 def is_unreadable(prompt: ItemPrompt, response: Response) -> bool:
     """Return whether any field of a response cannot be read."""
     return any(
-        read_input(text, field, response.decimal_comma).is_unreadable
+        read_input(text, field, response.number_locale).is_unreadable
         for text, field in zip(response.values, prompt.fields, strict=False)
     )
+
+
+def with_separator_notes(reading: str, typed: str, locale: Locale) -> str:
+    """Add to a reading what the separator of an ambiguous number, such as 25.000, means in this course."""
+    if not locale.tag:
+        return reading
+    notes = [
+        _(_SEPARATOR_NOTES[separator, separator == locale.group]) for separator in ambiguous_separators(typed)
+    ]
+    return "  ·  ".join((reading, *notes))
+
+
+def localise_key(text: str, field: AnswerField, locale: Locale) -> str:
+    """Write a field's correct or accepted answers with the locale's decimal separator."""
+    return localise_numbers(text, locale) if field.kind in (Numeric.kind(), Algebraic.kind()) else text
 
 
 def written_rules(field: AnswerField) -> str:
@@ -63,17 +91,17 @@ def _request_figures(count: int) -> str:
     return ngettext("Give {n} significant figure.", "Give {n} significant figures.", count).format(n=count)
 
 
-def _read_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
-    reading = _describe_number(text, field, decimal_comma)
+def _read_number(text: str, field: AnswerField, locale: Locale) -> Reading:
+    reading = _describe_number(text, field, locale)
     if not field.significant_figures or reading.is_unreadable:
         return reading
     return Reading(f"{_request_figures(field.significant_figures)} {reading.text}")
 
 
-def _describe_number(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
+def _describe_number(text: str, field: AnswerField, locale: Locale) -> Reading:
     if not text.strip():
         return Reading(_("Enter a number and its unit.") if field.has_unit else _("Enter a number."))
-    typed = parse_quantity(text, decimal_comma=decimal_comma)
+    typed = parse_quantity(text, locale)
     if typed is None:
         return Reading(_("This is not a number. Write it like 1.5, 3/2 or 3x10^8."), True)
     quantity = accepted_quantity(typed, field)
@@ -92,18 +120,21 @@ def _describe_number(text: str, field: AnswerField, decimal_comma: bool) -> Read
         template = _("Read as {number}, unit {unit}")
     else:
         template = _("Read as {number}, with no unit") if field.has_unit else _("Read as {number}")
-    return Reading(template.format(number=_localised(format_number(quantity.value, 15)), unit=quantity.unit))
+    number = _localised(format_number(quantity.value, 15), locale)
+    return Reading(with_separator_notes(template.format(number=number, unit=quantity.unit), text, locale))
 
 
-def _read_expression(text: str, field: AnswerField, decimal_comma: bool) -> Reading:
+def _read_expression(text: str, field: AnswerField, locale: Locale) -> Reading:
     if not text.strip():
         return Reading(_("Use ^ for a power, / to divide and sqrt( ) for a square root."))
     try:
-        expression = parse_expression(text, field.variables, decimal_comma=decimal_comma)
+        expression = parse_expression(text, field.variables, locale)
     except UnreadableExpressionError as error:
         return Reading(str(error), True)
-    return Reading(_("Read as {number}").format(number=_localised(format_expression(expression))))
+    reading = _("Read as {number}").format(number=_localised(format_expression(expression), locale))
+    return Reading(with_separator_notes(reading, text, locale))
 
 
-def _localised(text: str) -> str:
-    return re.sub(r"(?<=\d)e(\+|(?=-))", " × 10^", text.replace(".", decimal_separator()))
+def _localised(text: str, locale: Locale) -> str:
+    separator = locale.decimal if locale.tag else decimal_separator()
+    return re.sub(r"(?<=\d)e(\+|(?=-))", " × 10^", text.replace(".", separator))

@@ -8,6 +8,7 @@ from lms_desktop.assessment.items import ItemReview, QuizItem
 from lms_desktop.assessment.prompts import ItemPrompt, Response
 from lms_desktop.assessment.quiz import shuffle_options
 from lms_desktop.assessment.types.base import FULL_CREDIT
+from lms_desktop.locales import NO_LOCALE, Locale
 
 
 @dataclass(slots=True)
@@ -51,14 +52,16 @@ class Walkthrough:
     Args:
         item: A question that has hints.
         seed: Shuffles the options of sub-questions. None keeps the author's order.
+        locale: The course's.
 
     Attributes:
         shown: The hints so far. Only the last one can be unfinished.
     """
 
-    def __init__(self, item: QuizItem, seed: bytes | None) -> None:
+    def __init__(self, item: QuizItem, seed: bytes | None, locale: Locale = NO_LOCALE) -> None:
         self._item = item
         self._seed = seed
+        self._locale = locale
         self.shown: list[HintProgress] = []
         self.show_next()
 
@@ -83,5 +86,6 @@ class Walkthrough:
         prompt = item.prompt(number)
         if self._seed is not None:
             prompt = shuffle_options(prompt, self._seed)
-        self.shown.append(HintProgress(number, hint.title, item, prompt, Response(number)))
+        response = Response(number, locale=self._locale.tag)
+        self.shown.append(HintProgress(number, hint.title, item, prompt, response))
         return self.shown[-1]

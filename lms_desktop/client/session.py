@@ -47,7 +47,7 @@ from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import outcomes
 from lms_desktop.school.audit.audit import Checkpoint
-from lms_desktop.school.machines.lifecycle import Void, get_school
+from lms_desktop.school.machines.lifecycle import SchoolEdit, Void, get_school
 from lms_desktop.school.people.erasures import get_erasure_stamp
 from lms_desktop.school.people.people import PersonKeysRow, get_person_keys
 from lms_desktop.school.people.people import Role as Role
@@ -58,7 +58,7 @@ from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import encode, required_version
+from lms_desktop.wire import added_fields, encode, required_version
 
 _POLL_INTERVAL_S = 2.0
 
@@ -326,6 +326,11 @@ class Session:
     async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
         """Run a query registered in `school.queries` against the local ledger."""
         return await self.link.query(query, *args, **kwargs)
+
+    @property
+    def supports_locales(self) -> bool:
+        """Whether the school's rules let it and its courses have a language and region."""
+        return self.rules_version >= added_fields(SchoolEdit)["locale"].version
 
     async def refresh_settings(self) -> None:
         """Reload the school's settings and rules version from the ledger."""

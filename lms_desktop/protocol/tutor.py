@@ -140,6 +140,7 @@ class AuthorisedQuestion(TutorMessage):
         attached_text: A draft or error message that the student attached.
         published: If set, no other document is quoted. The index can still hold some that were withdrawn.
         will_wait: Join the language model's queue even if it is long.
+        locale: The tag of the course's language and region.
     """
 
     id: QuestionId
@@ -159,6 +160,7 @@ class AuthorisedQuestion(TutorMessage):
     published: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] | None = None
     checking: Annotated[CheckingLevel, Since(2)] = CheckingLevel.FULL
     will_wait: Annotated[bool, Since(2)] = False
+    locale: Annotated[str, Since(2)] = ""
 
 
 class Cancel(TutorMessage):

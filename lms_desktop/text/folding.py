@@ -51,6 +51,15 @@ def fold_text(text: str) -> str:
     return text.lower() if text.isascii() else "".join(map(_fold_character, text))
 
 
+def fold_accents(text: str) -> str:
+    """Remove differences of accents, Arabic vowel marks and hamza, and nukta. Scoring uses this."""
+    unmarked = _OPTIONAL_MARKS.sub("", unicodedata.normalize("NFD", text))
+    return "".join(
+        char.lower().translate(_VARIANTS).upper() if char.isupper() else char.translate(_VARIANTS)
+        for char in unmarked
+    )
+
+
 def matches_query(text: str, query: str) -> bool:
     """Return whether `text` contains `query`, once both are folded. An empty query matches."""
     return fold_text(query).strip() in fold_text(text)

@@ -18,6 +18,7 @@ from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, Wei
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE
 from lms_desktop.wire import at_version, decode, encode, required_version
 
 METRES = (NumericUnit("m"), NumericUnit("metres"), NumericUnit("cm", "100"))
@@ -34,7 +35,7 @@ def check(body: Numeric, right: str = "", wrong: str = "", review: str = "", hal
     groups = {1: right, 0: wrong, None: review, 0.5: half}
     expected = {text: result for result, texts in groups.items() for text in texts.split(";") if text}
     assert {text: body.evaluate(Response(0, (text,))).fraction for text in expected} == expected
-    warned = {text for text in expected if read_input(text, body.fields()[0], False).is_unreadable}
+    warned = {text for text in expected if read_input(text, body.fields()[0], NO_LOCALE).is_unreadable}
     assert warned == {text for text, result in expected.items() if result is None}
 
 
@@ -147,13 +148,13 @@ def test_significant_figures_combine_with_a_tolerance_and_units() -> None:
 
 def test_students_are_told_how_many_figures_to_give() -> None:
     (field,) = number("1", significant_figures=3).fields()
-    assert all("3 significant figures" in read_input(text, field, False).text for text in ("", "1.0"))
+    assert all("3 significant figures" in read_input(text, field, NO_LOCALE).text for text in ("", "1.0"))
 
 
 def test_a_quiz_published_without_spellings_cautions_about_every_unit() -> None:
     (field,) = at_version(number("4", units=METRES).fields(), 1)
     assert required_version(field) == 1
-    reading = read_input("4 m", field, False)
+    reading = read_input("4 m", field, NO_LOCALE)
     assert "cannot be marked automatically" in reading.text
     assert not reading.is_unreadable
 
@@ -162,7 +163,7 @@ def test_a_quiz_published_without_spellings_cautions_about_every_unit() -> None:
 def test_any_text_needs_review_exactly_if_the_student_was_warned(text: str, comma: bool) -> None:
     for body in (number("9"), number("9", "1%", units=METRES, is_percentage=True, significant_figures=2)):
         evaluation = body.evaluate(Response(0, (text,), decimal_comma=comma))
-        is_warned = read_input(text, body.fields()[0], comma).is_unreadable
+        is_warned = read_input(text, body.fields()[0], DECIMAL_COMMA if comma else NO_LOCALE).is_unreadable
         assert (evaluation.fraction is None) == bool(evaluation.review_reason) == is_warned
 
 

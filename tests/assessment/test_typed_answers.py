@@ -10,6 +10,7 @@ from lms_desktop.assessment.readings import read_input
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, ItemBody, WeightedAnswer
 from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.locales import NO_LOCALE
 
 
 def check(body: ItemBody, right: str, wrong: str) -> None:
@@ -104,7 +105,7 @@ def test_an_absurdly_large_expression_is_refused(text: str) -> None:
 def test_any_text_is_scored_and_an_unreadable_one_needs_review(text: str) -> None:
     body = algebraic("x", "factorised")
     fraction = body.evaluate(Response(0, (text,))).fraction
-    is_unreadable = read_input(text, body.fields()[0], False).is_unreadable
+    is_unreadable = read_input(text, body.fields()[0], NO_LOCALE).is_unreadable
     assert fraction in ((None,) if is_unreadable else (0, 1, None))
 
 
@@ -119,7 +120,7 @@ def test_any_text_is_scored_and_an_unreadable_one_needs_review(text: str) -> Non
     ],
 )
 def test_the_reading_shows_the_grouping_or_the_fault(text: str, reading: str) -> None:
-    assert reading in read_input(text, algebraic("x").fields()[0], False).text
+    assert reading in read_input(text, algebraic("x").fields()[0], NO_LOCALE).text
 
 
 @pytest.mark.parametrize(

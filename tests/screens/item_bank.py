@@ -37,7 +37,7 @@ async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
     await camera.capture_dialog(
         "bank-preview",
         window,
-        QuizPreviewDialog(page, context, await build_key(page.bank, record.content.plan)),
+        QuizPreviewDialog(page, context, await build_key(page.bank, record.content.plan), page.bank.locale),
     )
     export = Path(__file__).parents[1] / "import_export" / "exports" / "rexams_moodle_raw_key.xml"
     await camera.capture_dialog("bank-import", window, QuestionImportDialog(page, context, page.bank, export))

@@ -28,16 +28,18 @@ from lms_desktop.assessment.numbers import (
     SUPERSCRIPTS,
     VULGAR_FRACTION,
     format_number,
+    normalise_numbers,
     parse_quantity,
 )
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
+from lms_desktop.locales import NO_LOCALE, Locale
 
 MAX_DEPTH: Final = 30
 _OPERATORS: Final = str.maketrans("−–×·⋅÷⁄", "--***//")
 _BRACKETS: Final = {"(": ")", "[": "]", "{": "}", "|": "|"}
-_NUMBER: Final = re.compile(rf"(?:\d+ ?)?{VULGAR_FRACTION}|[.,]?\d[\d.,]*")
+_NUMBER: Final = re.compile(rf"(?:\d+ ?)?{VULGAR_FRACTION}|\d{{1,3}}(?:'\d{{3}})+[\d.,]*|[.,]?\d[\d.,]*")
 
 
 class UnreadableExpressionError(UserFacingError):
@@ -45,19 +47,20 @@ class UnreadableExpressionError(UserFacingError):
 
 
 @lru_cache(maxsize=1_024)
-def parse_expression(text: str, variables: tuple[str, ...], *, decimal_comma: bool = False) -> Expression:
+def parse_expression(text: str, variables: tuple[str, ...], locale: Locale = NO_LOCALE) -> Expression:
     """Read an expression, after an optional `y =`. Raises `UnreadableExpressionError`.
 
     Args:
         variables: Case-sensitive names. They hide the constants `e` and `pi`, and the longest one matches.
-        decimal_comma: See `parse_quantity`.
+        locale: See `parse_quantity`.
     """
     if len(text) > MAX_ANSWER_LENGTH:
         raise _too_large()
+    text = normalise_numbers(text, locale)
     text = " ".join(text.translate(_OPERATORS).replace("**", "^").split())
     text = re.sub("[⁰¹²³⁴-⁹⁻⁺]+", lambda power: f"^({power[0].translate(SUPERSCRIPTS)})", text)
     subject = LEADING_NAME.match(text)
-    parser = _Parser(text[subject.end() if subject else 0 :], variables, decimal_comma)
+    parser = _Parser(text[subject.end() if subject else 0 :], variables, locale)
     expression = parser.read_until("")
     if subject and subject["name"] in expression.variables:  # an equation, such as x = 2x + 3
         raise _unexpected("=")
@@ -65,12 +68,12 @@ def parse_expression(text: str, variables: tuple[str, ...], *, decimal_comma: bo
 
 
 class _Parser:
-    def __init__(self, text: str, variables: tuple[str, ...], decimal_comma: bool) -> None:
+    def __init__(self, text: str, variables: tuple[str, ...], locale: Locale) -> None:
         names = {*variables, *FUNCTIONS, *(() if {"p", "i"} <= set(variables) else ("pi",))}
         longest_first = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
         self._tokens: deque[str] = deque(re.findall(rf"{_NUMBER.pattern}|{longest_first}|\S", text))
         self._variables = variables
-        self._decimal_comma = decimal_comma
+        self._locale = locale
         self._previous = ""
         self._depth = 0
 
@@ -146,7 +149,7 @@ class _Parser:
             return Expression("function", (self._atom(),), token.replace("√", "sqrt"))
         if (constant := token.replace("pi", "π")) in CONSTANTS:
             return Expression("number", text=constant)
-        if quantity := parse_quantity(token, decimal_comma=self._decimal_comma):
+        if quantity := parse_quantity(token, self._locale):
             if re.search(VULGAR_FRACTION, token):
                 top, bottom = (Expression("number", text=str(n)) for n in quantity.value.as_integer_ratio())
                 return Expression("product", (top, Expression("inverse", (bottom,))))

@@ -16,6 +16,7 @@ from lms_desktop.assessment.algebra.comparison import (
 from lms_desktop.assessment.algebra.expressions import FUNCTIONS, Expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
 from lms_desktop.assessment.algebra.simplification import is_simplified
+from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.assessment.prompts import PARTS, AlgebraicForm, AnswerField, Line, Response
 from lms_desktop.assessment.types.base import (
     FULL_CREDIT,
@@ -32,7 +33,8 @@ from lms_desktop.assessment.types.numeric import require_unambiguous
 from lms_desktop.i18n import N_, _
 from lms_desktop.wire import Since
 
-_VARIABLE: Final = re.compile(r"[A-Za-zΑ-ω][A-Za-zΑ-ω0-9₀-₉_]{0,19}")
+_LETTERS: Final = "A-Za-zΑ-ω\u0621-\u064a\u0904-\u0939"  # Latin, Greek, Arabic, Devanagari
+_VARIABLE: Final = re.compile(rf"[{_LETTERS}][{_LETTERS}0-9₀-₉_]{{0,19}}")
 
 
 class Algebraic(ItemBody, tag="algebraic"):
@@ -55,7 +57,7 @@ class Algebraic(ItemBody, tag="algebraic"):
     @property
     def names(self) -> tuple[str, ...]:
         """The variables, sorted so that their order does not hint at the answer."""
-        return tuple(sorted(set(re.findall(r"[^\s,;]+", self.variables))))
+        return tuple(sorted(set(re.findall(r"[^\s,;]+", plain_digits(self.variables)))))
 
     def fields(self) -> tuple[AnswerField, ...]:
         return (AnswerField(self.kind(), variables=self.names, form=self.form, simplified=self.simplified),)
@@ -96,7 +98,7 @@ class Algebraic(ItemBody, tag="algebraic"):
         if not response.value().strip():
             return Evaluation(Fraction(0))
         try:
-            typed = parse_expression(response.value(), self.names, decimal_comma=response.decimal_comma)
+            typed = parse_expression(response.value(), self.names, response.number_locale)
         except UnreadableExpressionError as error:
             return needs_review(error.message)
         doubt = ""

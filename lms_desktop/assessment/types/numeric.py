@@ -30,6 +30,7 @@ from lms_desktop.assessment.types.base import (
     require_correct_answer,
 )
 from lms_desktop.i18n import N_, _
+from lms_desktop.locales import DECIMAL_COMMA
 from lms_desktop.wire import Int64, Record, Since
 
 ANY_NUMBER: Final = "*"
@@ -191,7 +192,7 @@ class Numeric(ItemBody, tag="numeric"):
     def evaluate(self, response: Response) -> Evaluation:
         if not response.value().strip():
             return Evaluation(Fraction(0))
-        typed = parse_quantity(response.value(), decimal_comma=response.decimal_comma)
+        typed = parse_quantity(response.value(), response.number_locale)
         if typed is None:
             return needs_review(_("The answer cannot be read as a number."))
         quantity = accepted_quantity(typed, self.fields()[0])
@@ -262,7 +263,7 @@ def accepted_quantity(typed: Quantity, field: AnswerField) -> Quantity | None:
 def require_unambiguous(*numbers: str) -> None:
     """Raise `InvalidItemError` for a number such as 1,500, whose value depends on the language."""
     for text in numbers:
-        if "," in text and parse_quantity(text) != parse_quantity(text, decimal_comma=True):
+        if "," in text and parse_quantity(text) != parse_quantity(text, DECIMAL_COMMA):
             raise InvalidItemError(
                 _("“{text}” can be read in two ways").format(text=text),
                 hint=_("Write {whole} or {decimal}.").format(
@@ -274,7 +275,7 @@ def require_unambiguous(*numbers: str) -> None:
 @lru_cache(maxsize=1_024)
 def exact_number(text: str) -> Fraction:
     """Read a number in an answer key. Raises `InvalidItemError` if it is not one."""
-    quantity = parse_quantity(text, decimal_comma=True)
+    quantity = parse_quantity(text, DECIMAL_COMMA)
     if quantity is None or quantity.unit:
         raise InvalidItemError(
             _("“{text}” is not a number").format(text=text[:40]), hint=_("Write it like 1.5, 3/2 or 3e8.")

@@ -7,6 +7,7 @@ from fractions import Fraction
 from typing import Annotated, Final
 
 from lms_desktop.assessment.keyboard import keyboard_spelling, loose_spelling, ungrouped_spelling
+from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.assessment.prompts import (
     MAX_ANSWER_LENGTH,
     PARTS,
@@ -23,6 +24,8 @@ from lms_desktop.assessment.types.base import (
     require_correct_answer,
 )
 from lms_desktop.i18n import N_, _
+from lms_desktop.text.folding import fold_accents
+from lms_desktop.wire import Since
 
 _TYPOGRAPHY: Final = str.maketrans("‘’“”−–", "''\"\"--")
 _OPERATOR: Final = r"[-+*/^=<>±×÷·%&|:;()\[\]{}←-⋿]|!="  # The range has Unicode's arrows and operators.
@@ -30,17 +33,24 @@ _OPERATOR_SPACE: Final = re.compile(rf" ?({_OPERATOR}) ?")
 
 
 class ShortAnswer(ItemBody, tag="short_answer"):
-    r"""Answers are plain text. With `wildcards`, `*` matches anything and `\*` a star, as in Moodle."""
+    r"""Answers are plain text. With `wildcards`, `*` matches anything and `\*` a star, as in Moodle.
+
+    Tatweel, joiners, direction marks and the script of digits never matter. With `ignore_accents`, neither
+    does what `fold_accents` removes.
+    """
 
     LABEL = N_("Short answer")
 
     answers: Annotated[tuple[WeightedAnswer, ...], PARTS] = ()
     case_sensitive: bool = False
     wildcards: bool = False
+    ignore_accents: Annotated[bool, Since(2)] = False
 
     def validate(self, text: str) -> None:
         require_correct_answer(answer.credit for answer in self.answers)
-        if not all(0 < len(answer.text.strip()) <= MAX_ANSWER_LENGTH for answer in self.answers):
+        if not all(
+            _tidy(answer.text) and len(answer.text.strip()) <= MAX_ANSWER_LENGTH for answer in self.answers
+        ):
             raise InvalidItemError(
                 _("An accepted answer is empty or too long"),
                 hint=_("Use 1 to {limit} characters.").format(limit=MAX_ANSWER_LENGTH),
@@ -52,7 +62,9 @@ class ShortAnswer(ItemBody, tag="short_answer"):
             return Evaluation(Fraction(0))
         answer = self._first_match(typed, str)
         if answer is None or len(self.literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
-            answer = self._first_match(typed, keyboard_spelling)
+            answer = self._first_match(
+                typed, _unaccented_spelling if self.ignore_accents else keyboard_spelling
+            )
             for spell in (loose_spelling, ungrouped_spelling):
                 similar = self._first_match(typed, spell)
                 if similar is not None and similar.credit > (answer.credit if answer else 0):
@@ -97,7 +109,12 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         return [part.replace(r"\*", "*") for part in re.split(r"(?<!\\)\*", pattern)]
 
 
+def _unaccented_spelling(text: str) -> str:
+    return fold_accents(keyboard_spelling(text))
+
+
 def _tidy(text: str) -> str:
+    text = plain_digits(text).replace("\N{ARABIC TATWEEL}", "")
     return " ".join(unicodedata.normalize("NFC", text).translate(_TYPOGRAPHY).split())
 
 

@@ -25,6 +25,7 @@ from lms_desktop.documents.paper.printing import (
     print_quiz,
 )
 from lms_desktop.i18n import _
+from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.paper.print_runs import SPARE, PrintRun
 from lms_desktop.school.people.people import list_people
@@ -51,6 +52,7 @@ class PrintSource:
     runs: tuple[PrintRun, ...]
     questions: QuestionSet | None = None
     withdrawn: tuple[int, ...] = ()
+    locale: Locale = NO_LOCALE
 
     @property
     def fingerprint(self) -> bytes:
@@ -117,7 +119,9 @@ async def load_print_source(session: Session, assignment: int) -> PrintSource:
     if row.quiz is None:
         return PrintSource(row, students, runs)
     quiz = await load_quiz(session, assignment)
-    return PrintSource(row, students, runs, await load_staff_questions(session, quiz), quiz.withdrawn)
+    return PrintSource(
+        row, students, runs, await load_staff_questions(session, quiz), quiz.withdrawn, quiz.locale
+    )
 
 
 async def prepare_run(
@@ -152,7 +156,9 @@ async def prepare_run(
         seeds += [questions.seed(SPARE, number) for number in range(1, choices.spares + 1)]
     copies = [CopyToPrint(name, seed) for name, seed in zip(names, seeds, strict=True)]
     key = _mark_withdrawn(key, source.withdrawn)
-    printed = await print_quiz(title, options, copies, key, progress, instructions=source.row.content.text)
+    printed = await print_quiz(
+        title, options, copies, key, progress, instructions=source.row.content.text, locale=source.locale
+    )
     return PreparedRun(source, students, options, printed)
 
 

@@ -1,6 +1,7 @@
 """Previews a corrected key, a withdrawn question, new quiz settings or an update's new scores."""
 
 import asyncio
+from collections.abc import Iterable
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.gradebook.changes import GradeChange, preview_changes, set_grades
@@ -17,13 +18,25 @@ async def preview_rescoring(session: Session, before: QuizResults, after: QuizRe
     A released grade does not change while a response awaits staff, so that student is listed with the drafts.
     Students whose answers cannot be opened are listed as such.
     """
-    quiz = before.quiz
-    if quiz.settings.practice:
+    if before.quiz.settings.practice:
         return []
-    released, others = await asyncio.to_thread(_compare, before, after)
-    if not released:
+    return await preview_rescorings(session, before.quiz.course, [(before, after)])
+
+
+async def preview_rescorings(
+    session: Session, course: int, quizzes: Iterable[tuple[QuizResults, QuizResults]]
+) -> list[GradeChange]:
+    """Like `preview_rescoring`, for the results before and after of several graded quizzes."""
+    edits = []
+    others = []
+    for before, after in quizzes:
+        released, unreleased = await asyncio.to_thread(_compare, before, after)
+        others += unreleased
+        if released:
+            edits.append(set_grades(before.quiz.assignment, released))
+    if not edits:
         return others
-    return await preview_changes(session, quiz.course, set_grades(quiz.assignment, released)) + others
+    return await preview_changes(session, course, *edits) + others
 
 
 def _compare(

@@ -18,6 +18,7 @@ from lms_desktop.assessment.grading_scheme import (
     LatePolicy,
     ScaleStep,
 )
+from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.courses.scheme import (
     load_default_scheme,
     load_latest_scheme,
@@ -48,7 +49,7 @@ SCALE_PRESETS = {
 def parse_percent(text: str) -> int:
     """Parse "12,5 %" into hundredths. Blank is 0. Raises InvalidInputError unless it is from 0 to 100."""
     try:
-        return parse_points(text.strip().removesuffix("%"), maximum=HUNDRED_PERCENT) or 0
+        return parse_points(plain_digits(text).strip().removesuffix("%"), maximum=HUNDRED_PERCENT) or 0
     except InvalidInputError as error:
         raise InvalidInputError(
             _("“{text}” is not a valid percentage.").format(text=text),

@@ -14,6 +14,7 @@ from lms_desktop.assessment.items import option_letter, option_text
 from lms_desktop.assessment.paper.layout import Box, BubbleGroup, WrittenArea
 from lms_desktop.assessment.paper.responses import AnswerState
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.readings import localise_key
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
@@ -26,6 +27,7 @@ from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.review import load_own_review
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.paper.scripts import Script
 
@@ -51,6 +53,7 @@ class OwnAnswer:
     number: int
     scored: ScoredResponse
     place: AnswerPlace | None
+    locale: Locale
 
     @property
     def heading(self) -> str:
@@ -96,7 +99,8 @@ class OwnAnswer:
         solution = Response(review.item, review.solution)
         lines = []
         for index, field in enumerate(self.scored.prompt.fields):
-            answer = self._letters(index, solution) if field.options else solution.value(index)
+            written = localise_key(solution.value(index), field, self.locale)
+            answer = self._letters(index, solution) if field.options else written
             is_right = index < len(review.parts) and review.parts[index] == FULL_CREDIT
             if answer and not is_right:
                 lines.append(self._with_part(index, _("Correct answer: {answer}").format(answer=answer)))
@@ -170,14 +174,16 @@ async def load_own_answers(session: Session, row: AssignmentRow) -> list[OwnAnsw
     read_pages = {page for scored in review.responses if scored.origin for page in scored.origin.pages}
     if not read_pages <= page_positions(script).keys():  # They may be a classmate's answers.
         return []
-    return _list_answers([scored.scaled(row.content.scale) for scored in review.responses], script)
+    return _list_answers(
+        [scored.scaled(row.content.scale) for scored in review.responses], script, quiz.locale
+    )
 
 
-def _list_answers(responses: Sequence[ScoredResponse], script: Script) -> list[OwnAnswer]:
+def _list_answers(responses: Sequence[ScoredResponse], script: Script, locale: Locale) -> list[OwnAnswer]:
     """Number the questions of a reviewed script, and find their places. Text-only items are left out."""
     questions = [scored for scored in responses if scored.prompt.fields]
     return [
-        OwnAnswer(number, scored, find_answer_place(script, scored.prompt.item))
+        OwnAnswer(number, scored, find_answer_place(script, scored.prompt.item), locale)
         for number, scored in enumerate(questions, 1)
     ]
 

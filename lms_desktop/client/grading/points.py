@@ -3,6 +3,7 @@
 import re
 
 from lms_desktop.assessment.items import ItemReview
+from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, decimal_separator
@@ -12,12 +13,12 @@ from lms_desktop.school.courses.plan_items import ItemSummary
 
 
 def parse_points(text: str, *, maximum: int) -> int | None:
-    """Parse "7", "7.5" or "7,25" into hundredths of a point. Blank text gives None.
+    """Parse "7", "7.5" or "7,25", in any digits, into hundredths of a point. Blank text gives None.
 
     Raises:
         InvalidInputError: The text is not a number, or exceeds `maximum` (in hundredths).
     """
-    normalized = text.strip().replace(",", ".")
+    normalized = plain_digits(text).strip().replace(",", ".")
     if not normalized:
         return None
     match = re.fullmatch(r"(\d{1,7})(?:\.(\d{0,2}))?", normalized, re.ASCII)
@@ -38,7 +39,7 @@ def parse_points_adjustment(text: str) -> int | None:
     Raises:
         InvalidInputError: The text is not a number, or is out of range.
     """
-    normalized = text.strip().replace("\u2212", "-")
+    normalized = plain_digits(text).strip().replace("\u2212", "-")
     points = parse_points(normalized.removeprefix("-").removeprefix("+"), maximum=limits.MAX_POINTS)
     return -points if points is not None and normalized.startswith("-") else points
 

@@ -86,6 +86,7 @@ from lms_desktop.client.quizzes.review import encode_script_review, read_review,
 from lms_desktop.client.records import load_records, save_record, save_student_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.school.lateness import NO_GRANTED_TIME, GrantedTime, count_late_days
 from lms_desktop.school.quizzes.quiz_records import QuizAnswerKey, QuizMark, QuizReview
 from lms_desktop.school.quizzes.quizzes import QuizRow
@@ -251,7 +252,7 @@ class QuizResults:
                 )
                 self._scored[inputs] = same
             scored.append(
-                ScoredResponse(prompt, response, same.result, same.is_manual, same.review_reason, origin)
+                ScoredResponse(prompt, same.response, same.result, same.is_manual, same.review_reason, origin)
             )
         return ScoredAttempt(source, tuple(scored))
 
@@ -303,6 +304,42 @@ class QuizResults:
         """Return the results after `QuizScorer.accept_new_scores`."""
         return replace(self, kept={})
 
+    def with_locale(self, locale: Locale) -> Self:
+        """Return the results with the numbers reread in `locale`, wherever that changes an answer's credit.
+
+        `QuizScorer.accept_rereading` saves them. Answers that were graded by hand keep their points.
+        """
+        if not locale.tag or self.quiz.is_on_paper or self.quiz.settings.practice:
+            return self
+        marks = {}
+        for source in (source for row in self.active_rows for source in self.sources(row.student)):
+            for scored in self._compute(source).responses:
+                mark = self.mark(source, scored.response)
+                is_automatic = mark.points is None and not scored.result.is_withdrawn
+                if is_automatic and self._depends_on(locale, scored.response):
+                    marks[_mark_address(source, scored.response)] = structs.replace(mark, locale=locale.tag)
+        return replace(self, marks={**self.marks, **marks}) if marks else self
+
+    def _depends_on(self, locale: Locale, response: Response) -> bool:
+        if response.locale == locale.tag or all(map(str.isdecimal, response.values)):
+            return False
+        body = self.key.items[response.item].body
+        reread = structs.replace(response, locale=locale.tag)
+        return body.evaluate(reread).fraction != body.evaluate(response).fraction
+
+    def count_outdated(self) -> int:
+        """Return how many attempts this build or the course's current locale would score differently."""
+        outdated = {attempt.source.id for attempt in self.kept_attempts(self.active_rows)}
+        reread = self.with_locale(self.quiz.locale)
+        if reread is not self:
+            sources = (source for row in self.active_rows for source in self.sources(row.student))
+            outdated |= {
+                source.id
+                for source in sources
+                if _points(self.score(source)) != _points(reread.score(source))
+            }
+        return len(outdated)
+
     def with_key(self, key: QuizKey) -> Self:
         """Return the results that regrading with a corrected key would give."""
         return replace(self.regraded(), key=key)
@@ -315,6 +352,10 @@ class QuizResults:
         """Return the results that withdrawing or reinstating a question would give."""
         items = {*self.quiz.withdrawn, item} if withdrawn else set(self.quiz.withdrawn) - {item}
         return replace(self, quiz=structs.replace(self.quiz, withdrawn=tuple(items)))
+
+
+def _points(attempt: ScoredAttempt) -> list[int | None]:
+    return [scored.points for scored in attempt.responses]
 
 
 def _mark_address(source: ResponseSource, response: Response) -> _MarkAddress:
@@ -538,7 +579,19 @@ class QuizScorer:
 
     async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
         """Queue a mark. The next `score` includes it in the grade."""
-        student, item, slot = _mark_address(attempt.source, response)
+        return await self._save_mark(_mark_address(attempt.source, response), mark)
+
+    async def accept_rereading(self, before: QuizResults, after: QuizResults) -> None:
+        """Queue what `QuizResults.with_locale` changed. Show staff a preview first."""
+        current = await self._load_marks(before.quiz)  # A colleague may have graded during the preview.
+        for address, mark in after.marks.items():
+            if mark != before.marks.get(address):
+                await self._save_mark(
+                    address, structs.replace(current.get(address, mark), locale=mark.locale)
+                )
+
+    async def _save_mark(self, address: _MarkAddress, mark: ResponseMark) -> WriteResult:
+        student, item, slot = address
         sent = await save_record(
             self._session,
             QuizMark(item, mark),
@@ -548,7 +601,7 @@ class QuizScorer:
             slot=slot,
             wait_s=0,
         )
-        self._queued_marks[student, item, slot] = sent.record_id, mark
+        self._queued_marks[address] = sent.record_id, mark
         return sent
 
     async def save_decision(self, student: int, decision: BubbleDecision) -> WriteResult:

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, NamedTuple, TypeVar
 
+from msgspec import structs
+
 from lms_desktop.assessment.attempt_scores import ScoredResponse
 from lms_desktop.assessment.paper.responses import (
     AnswerOrigin,
@@ -80,7 +82,7 @@ class AttemptSource:
 
     def mark_slot(self, response: Response) -> int:
         """A mark follows its response into other versions of the attempt, but never to another text."""
-        return _mark_slot(self.version.save.key, response)
+        return _mark_slot(self.version.save.key, structs.replace(response, locale=""))
 
     def encode_review(
         self, key: QuizKey, responses: Sequence[ScoredResponse], *, show_answers: bool

@@ -17,7 +17,7 @@ from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
 from lms_desktop.school import deadlines
-from lms_desktop.school.machines.lifecycle import get_school
+from lms_desktop.school.machines.lifecycle import SchoolEdit, get_school
 from lms_desktop.school.people.people import PersonRename, WrappedKeysSet
 from lms_desktop.school.schema import CommandError
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
@@ -97,6 +97,7 @@ async def create_school(  # noqa: PLR0913
     kit: Path,
     user_data: Path,
     prepared: PreparedPassphrase | None = None,
+    locale: str = "",
 ) -> CreatedSchool:
     """Create a school with this machine as its first member, and sign its administrator in.
 
@@ -104,6 +105,7 @@ async def create_school(  # noqa: PLR0913
         zone: An IANA time zone name.
         kit: Where to write the recovery kit PDF.
         prepared: Used instead of a random passphrase.
+        locale: The tag of the school's language and region, if any.
 
     Raises:
         InvalidInputError: A name or the time zone is invalid.
@@ -155,6 +157,7 @@ async def create_school(  # noqa: PLR0913
     commands = (
         PersonRename(FIRST_ADMINISTRATOR, name, username, sort_name=sort_name(name)),
         WrappedKeysSet(wrapped),
+        *([SchoolEdit(school, zone, locale=locale)] if locale else []),
     )
     envelopes = tuple(
         sign_command(cluster_id, keys, CommandRef(FIRST_ADMINISTRATOR, client_session, seq), command).raw
@@ -164,7 +167,11 @@ async def create_school(  # noqa: PLR0913
     await link.hello()
     person = Person(FIRST_ADMINISTRATOR, username, name, Role.ADMINISTRATOR, 1)
     session = Session(
-        link, School(cluster_id, school, zone, rules_version=node.rules_version), person, keys, user_data
+        link,
+        School(cluster_id, school, zone, rules_version=node.rules_version, locale=locale),
+        person,
+        keys,
+        user_data,
     )
     return CreatedSchool(session, passphrase, kit)
 

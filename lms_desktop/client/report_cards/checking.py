@@ -24,6 +24,7 @@ from lms_desktop.school.report_cards.cards import (
     find_seal,
     list_seals,
 )
+from lms_desktop.text.folding import fold_digits
 from lms_desktop.trust.grade_reports import GradeReport
 from lms_desktop.trust.item_encryption import decrypt_item
 from lms_desktop.wire import InvalidDataError, decode
@@ -110,7 +111,7 @@ async def find_current_seal(query: RunQuery, student: int, term: int) -> RecordR
 
 def parse_code(text: str) -> int:
     """Read a card number. Raises `InvalidInputError` unless it has the right number of digits."""
-    digits = "".join(text.replace("-", " ").split())
+    digits = "".join(fold_digits(text).replace("-", " ").split())
     if len(digits) != CODE_DIGITS or not digits.isdecimal():
         raise InvalidInputError(
             _("A card number has {n} digits.").format(n=CODE_DIGITS),

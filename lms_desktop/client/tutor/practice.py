@@ -15,6 +15,7 @@ from typing import Final
 from lms_desktop.assessment.attempt_scores import ResponseMark, ScoredResponse, score_response
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.assessment.readings import localise_key
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.blanks import BLANK_MARKER
@@ -244,7 +245,7 @@ class PracticeRound:
         self.needs_retry = True
         if self.walkthrough is None and not scored.is_manual:
             seed = secrets.token_bytes(16) if question.quiz.settings.shuffle_options else None
-            self.walkthrough = Walkthrough(question.item, seed)
+            self.walkthrough = Walkthrough(question.item, seed, question.quiz.locale)
 
     def reveal(self) -> None:
         """Show the current question's answer."""
@@ -389,7 +390,11 @@ def describe_response(scored: ScoredResponse) -> tuple[str, str, StudyTask]:
     prompt = scored.prompt
     limit = MAX_QUESTION_LENGTH // 3
     question = BLANK_MARKER.sub("____", item_plain_text(prompt.text))[-2 * limit :] or _("Explain this")
-    if solution := plain_answer(prompt, Response(prompt.item, scored.result.review.solution)):
+    values = tuple(
+        localise_key(value, field, scored.response.number_locale)
+        for value, field in zip(scored.result.review.solution, prompt.fields, strict=False)
+    )
+    if solution := plain_answer(prompt, Response(prompt.item, values)):
         question += "\n" + _("Correct answer: {answer}").format(answer=solution)[:limit]
     answer = plain_answer(prompt, scored.response)[:limit]
     task = StudyTask(StudyKind.EXPLANATION if solution else StudyKind.CONCEPT)

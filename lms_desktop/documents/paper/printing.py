@@ -15,6 +15,7 @@ from lms_desktop.assessment.paper.layout import MAX_COPIES, RUN_ID_LENGTH, Print
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, current_language
+from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
 
 PRINT_LIMITS: Final = ResourceLimits(seconds=120.0, memory=1_500_000_000)
@@ -87,6 +88,7 @@ class PrintJob(msgspec.Struct, frozen=True):
     copies: tuple[CopyToPrint, ...]
     source: QuizKey | bytes
     instructions: str = ""
+    locale: Locale = NO_LOCALE
 
 
 class PrintStep(msgspec.Struct, frozen=True, tag=True):
@@ -114,16 +116,19 @@ async def print_quiz(
     progress: PrintProgress | None = None,
     *,
     instructions: str = "",
+    locale: Locale = NO_LOCALE,
 ) -> PrintedTest:
     """Print each copy's own draw of a quiz, and the answer key, in the user's language.
 
     Questions are numbered from 1 in the order of the draw. Text-only items have no number.
-    `instructions` is Markdown, and is printed above the first question.
+    `instructions` is Markdown, and is printed above the first question. `locale` is the course's.
 
     Raises:
         PrintError: There are no copies, or too many copies or pages, or the subprocess exceeded its limits.
     """
-    job = PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), key, instructions)
+    job = PrintJob(
+        _new_run_id(), current_language(), title, options, tuple(copies), key, instructions, locale
+    )
     return await _print(job, progress)
 
 

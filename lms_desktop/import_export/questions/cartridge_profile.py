@@ -133,6 +133,8 @@ def _reduce_short_answer(body: ShortAnswer, lost: list[str]) -> ProfileQuestion:
             answers.append(WeightedAnswer(literals[0].strip(), answer.credit, answer.feedback))
         else:
             lost.append(_("answers with wildcards"))
+    if body.ignore_accents:
+        lost.append(_("ignoring accents"))
     return _typed(answers, lost, case_sensitive=body.case_sensitive)
 
 

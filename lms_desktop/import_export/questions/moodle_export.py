@@ -190,7 +190,12 @@ class _MoodleWriter:
         for option in body.options:
             self._answer(self._html(option.text), option.credit, option.feedback, "html")
 
+    def _note_accents(self, body: ShortAnswer) -> None:
+        if body.ignore_accents:
+            self.notes.append(_("Moodle does not ignore accents, so list each spelling that you accept."))
+
     def _short_answer(self, body: ShortAnswer) -> None:
+        self._note_accents(body)
         self._set(usecase=int(body.case_sensitive))
         for answer in body.answers:
             self._answer(_pattern(body, answer), answer.credit, answer.feedback)
@@ -273,6 +278,7 @@ class _MoodleWriter:
             )
             return kind, [(self._inline(key.text), key.credit, key.feedback) for key in body.options]
         if isinstance(body, ShortAnswer):
+            self._note_accents(body)
             kind = "SAC" if body.case_sensitive else "SA"
             return kind, [
                 (escape(_pattern(body, key), quote=False), key.credit, key.feedback) for key in body.answers

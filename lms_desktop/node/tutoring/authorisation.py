@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from lms_desktop.errors import translatable
 from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, CheckingLevel
-from lms_desktop.school.courses.courses import is_enrolled, is_staff
+from lms_desktop.school.courses.courses import course_locale, is_enrolled, is_staff
 from lms_desktop.school.people.people import Role, active_signing_key, role_of
 from lms_desktop.school.quizzes.quizzes import list_running_exams, running_attempts
 from lms_desktop.school.rules import active_rules_version
@@ -45,6 +45,7 @@ class TutorPermit:
     solutions: frozenset[int]
     published: tuple[int, ...] | None = None
     checking: CheckingLevel = CheckingLevel.FULL
+    locale: str = ""
 
 
 class QuestionAuthoriser:
@@ -107,7 +108,8 @@ class QuestionAuthoriser:
         published = tuple(published_documents(self._db, request.course, request.assignment))
         hints_only = setting.mode == TutorMode.HINTS and not is_draft
         checking = checking_level(self._db, request.author, request.course, request.assignment, now)
-        return TutorPermit(request, hints_only, setting.steps, closed, solutions, published, checking)
+        locale = course_locale(self._db, request.course).tag
+        return TutorPermit(request, hints_only, setting.steps, closed, solutions, published, checking, locale)
 
     def _is_open(self, request: TutorQuestion) -> bool:
         row = self._db.execute(

@@ -249,6 +249,7 @@ class QuestionDispatcher:
                     question.permit.published,
                     checking=question.permit.checking,
                     will_wait=request.will_wait or question.needs_model,
+                    locale=question.permit.locale,
                 )
             )
             if not question.sent:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import MAX_ATTEMPTS, MAX_BANK_ITEMS, MAX_MINUTES, QuizSettings
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
+from lms_desktop.locales import Locale, get_locale
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
     AssignmentInfo,
@@ -21,7 +22,7 @@ from lms_desktop.school.courses.assignments import (
     require_active_assignment,
     require_assignment_staff,
 )
-from lms_desktop.school.courses.courses import is_enrolled, require_ever_enrolled
+from lms_desktop.school.courses.courses import course_locale, is_enrolled, require_ever_enrolled
 from lms_desktop.school.courses.overrides import ExtensionPermit, verify_extension_permit
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
@@ -621,6 +622,12 @@ class QuizRow(Row):
     scale: PointScale = UNSCALED
     key_slot: Annotated[int, Since(2)] = 0
     is_on_paper: Annotated[bool, Since(2)] = False
+    locale_tag: Annotated[str, Since(2)] = ""
+
+    @property
+    def locale(self) -> Locale:
+        """The course's language and region."""
+        return get_locale(self.locale_tag)
 
     def allowed_attempts(self, student: int) -> int:
         """Return how many attempts a student may make in all."""
@@ -678,6 +685,7 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
             decode(PointScale, scale),
             key_slot=key_slot,
             is_on_paper=kind == SubmissionType.PAPER,
+            locale_tag=course_locale(db, course).tag,
         )
         for course, title, max_bytes, settings, manifest, key, scale, key_slot, kind in db.execute(
             sql, (assignment,)

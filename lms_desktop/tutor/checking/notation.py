@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from lms_desktop.assessment.algebra.expressions import ARITHMETIC, Expression
 from lms_desktop.assessment.algebra.parser import UnreadableExpressionError, parse_expression
 from lms_desktop.assessment.numbers import parse_quantity
+from lms_desktop.locales import Locale
 from lms_desktop.tutor.checking.reading import Side, Symbol, SymbolKind
 
 
@@ -18,7 +19,7 @@ class Notation(NamedTuple):
     """One way to read ambiguous notation.
 
     Attributes:
-        decimal_comma: 1,500 is one and a half, and 1.500 is fifteen hundred.
+        decimal_comma: 1,500 is one and a half, and 1.500 is fifteen hundred, unless the course has a locale.
         whole_divisor: `6x/2x` and `6/2*10^3` divide by the whole product.
         degrees: Angles are in degrees.
         percent_as_unit: 20% is 20.
@@ -37,7 +38,7 @@ NOTATIONS: Final = (PLAIN, Notation(decimal_comma=True), Notation(whole_divisor=
 """An equality holds if it does in any of these."""
 
 _OPERATORS: Final = {"x": "*", "X": "*", ":": "÷", "±": "+"}
-_POINT_AS_THOUSANDS: Final = re.compile(r"[1-9]\d{0,2}\.\d{3}")
+_POINT_AS_THOUSANDS: Final = Locale(decimal=",", group=".")
 _FRACTION_AS_DIVISOR: Final = re.compile(r"(÷ ?|/ )([\d.]+/[\d.]+)")
 _FRACTION_BEFORE_FRACTION: Final = re.compile(r"(?<![\d./])([\d.]+/[\d.]+/)([\d.]+/[\d.]+)")
 _EXPONENT: Final = r"(?:\^-?\d+|[⁰¹²³⁴-⁹⁻]+)"
@@ -73,7 +74,7 @@ def parse_side(side: Side, notation: Notation = PLAIN) -> Expression | None:
 def last_place(number: Symbol, notation: Notation) -> Decimal:
     """Return the place value of a number's last digit: 0.01 for both 3.50 and 12%."""
     digits = number.text.rstrip(" %")
-    value = _read_number(digits, notation.decimal_comma)
+    value = _read_number(digits, _locale_of(number, notation))
     mantissa = digits.lower().partition("e")[0]
     written = re.sub(r"\D", "", mantissa)
     if not value or not re.fullmatch(r"[\d.,'’ ]+", mantissa):
@@ -82,16 +83,18 @@ def last_place(number: Symbol, notation: Notation) -> Decimal:
     return place / 100 if number.text.endswith("%") and not notation.percent_as_unit else place
 
 
+def _locale_of(number: Symbol, notation: Notation) -> Locale:
+    return _POINT_AS_THOUSANDS if notation.decimal_comma and not number.locale.tag else number.locale
+
+
 @lru_cache(maxsize=256)
-def _read_number(digits: str, decimal_comma: bool) -> Fraction | None:
-    if decimal_comma and _POINT_AS_THOUSANDS.fullmatch(digits):
-        digits = digits.replace(".", "")
-    quantity = parse_quantity(digits, decimal_comma=decimal_comma)
+def _read_number(digits: str, locale: Locale) -> Fraction | None:
+    quantity = parse_quantity(digits, locale)
     return None if quantity is None or quantity.unit else quantity.value
 
 
 def _format_number(number: Symbol, notation: Notation) -> str:
-    value = _read_number(number.text.rstrip(" %"), notation.decimal_comma)
+    value = _read_number(number.text.rstrip(" %"), _locale_of(number, notation))
     if value is None:
         return "?"
     if number.text.endswith("%") and not notation.percent_as_unit:

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 
 from lms_desktop.assessment.algebra.expressions import FUNCTIONS
 from lms_desktop.assessment.numbers import VULGAR_FRACTION
+from lms_desktop.locales import NO_LOCALE, Locale
 
 
 class SymbolKind(Enum):
@@ -40,6 +41,7 @@ class Symbol(NamedTuple):
     start: int
     end: int
     unit: str = ""
+    locale: Locale = NO_LOCALE
 
 
 class Side(NamedTuple):
@@ -146,13 +148,14 @@ _PROSE: Final = (SymbolKind.WORD, SymbolKind.STOP, SymbolKind.UNKNOWN)
 _OPERAND_ENDS: Final = (SymbolKind.NUMBER, SymbolKind.VARIABLE, SymbolKind.CONSTANT, SymbolKind.POWER)
 
 
-def read_work(text: str) -> Iterator[Equality | OtherMathematics]:
+def read_work(text: str, locale: Locale = NO_LOCALE) -> Iterator[Equality | OtherMathematics]:
     """Yield the mathematics in a text, in order. A line that starts with `=` continues the one above."""
     above = Side(())
     above_text = ""
     lines = _normalise_lines(text)
     for number, line in enumerate(lines, 1):
         symbols = _resolve_times(_resolve_remarks(list(_scan(line))))
+        symbols = [symbol._replace(locale=locale) for symbol in symbols]
         runs = list(_find_runs(symbols))
         for start, end in runs:
             signs = [index for index in range(start, end) if symbols[index].kind is SymbolKind.EQUALS]

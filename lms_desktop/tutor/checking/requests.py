@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 
 from lms_desktop.errors import Text
+from lms_desktop.locales import get_locale
 from lms_desktop.protocol.tutor import (
     RECORD_LOOKUP_REASONS,
     AuthorisedQuestion,
@@ -61,8 +62,9 @@ def screen_for_work(
     if not is_declared and find_traceback(request.text, request.attached_text) is not None:
         return WorkScreening(allows_generation=probability < CLEAR_REQUEST_PROB)
     allows_algebra = request.checking is CheckingLevel.FULL
-    typed = check_work(request.text, allows_algebra=allows_algebra)
-    attached = check_work(request.attached_text, allows_algebra=allows_algebra)
+    locale = get_locale(request.locale)
+    typed = check_work(request.text, allows_algebra=allows_algebra, locale=locale)
+    attached = check_work(request.attached_text, allows_algebra=allows_algebra, locale=locale)
     steps = typed + attached
     has_steps = any(step.result is not StepResult.UNCHECKED for step in steps)
     if (

@@ -3,7 +3,9 @@
 from itertools import pairwise
 from typing import Final, NamedTuple
 
+from lms_desktop.assessment.numbers import ambiguous_separators
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
+from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.tutor.checking.algebra import check_algebra
 from lms_desktop.tutor.checking.arithmetic import check_arithmetic
 from lms_desktop.tutor.checking.findings import StepFinding, StepResult
@@ -32,7 +34,7 @@ class CheckedStep(NamedTuple):
     mistake: Mistake | None = None
 
 
-def check_work(text: str, *, allows_algebra: bool = True) -> list[CheckedStep]:
+def check_work(text: str, *, allows_algebra: bool = True, locale: Locale = NO_LOCALE) -> list[CheckedStep]:
     """Return the steps in a text, in order. Names and given values, such as `mass = 60 g`, are not steps.
 
     If the last step holds, any later text with another number is added as an `UNCHECKED` step.
@@ -40,8 +42,25 @@ def check_work(text: str, *, allows_algebra: bool = True) -> list[CheckedStep]:
     Args:
         text: Prose or lines of working, in any language.
         allows_algebra: If false, steps with variables are `WITHHELD`.
+        locale: The course's, which decides what 25.000 is. A step that holds only with the other meaning is
+            `UNCHECKED`. Without a locale, either meaning will do.
     """
-    parts = [part for part in read_work(text) if not _is_naming(part)]
+    text = text.replace("\N{ARABIC DECIMAL SEPARATOR}", locale.decimal)
+    steps = _check_steps(text, allows_algebra, locale)
+    if not locale.tag or not ambiguous_separators(text):
+        return steps
+    lenient = _check_steps(text, allows_algebra, NO_LOCALE)
+    plausible = {(step.line, step.text) for step in lenient if step.result.is_confirmed}
+    return [
+        step._replace(result=StepResult.UNCHECKED, mistake=None)
+        if (step.line, step.text) in plausible and not step.result.is_confirmed
+        else step
+        for step in steps
+    ]
+
+
+def _check_steps(text: str, allows_algebra: bool, locale: Locale) -> list[CheckedStep]:
+    parts = [part for part in read_work(text, locale) if not _is_naming(part)]
     findings: dict[int, StepFinding] = {}
     algebra: dict[int, Equality] = {}
     budget = MAX_COST

@@ -20,6 +20,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.courses.course import CourseDetails, get_course
 from lms_desktop.client.formatting import format_datetime, now_ms
+from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.people.roster.importer import preview_students
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
@@ -28,6 +29,7 @@ from lms_desktop.school.cohorts.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses.courses import Course, CourseRow, GroupRow
 from lms_desktop.text.folding import matches_query
 from lms_desktop.views.courses.form_dialog import FormDialog, format_save_label
+from lms_desktop.views.grade_changes.preview import confirm_changes
 from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
@@ -46,6 +48,8 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import DropDown, RecoveryKeyEdit
 from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.locale_field import LocaleField
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.theme import COURSE_COLOURS, course_role
@@ -71,11 +75,13 @@ class CourseDialog(FormDialog):
         self.title = line_edit("course_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
         self.code = line_edit("course_dialog.code", _("Code"), initial.code, limits.MAX_COURSE_CODE_LENGTH)
         self.description = text_edit("course_dialog.description", _("Description"), initial.description, 100)
+        self.description.setMaximumHeight(120)
         self.colour = DropDown("course_dialog.colour", _("Colour"))
         self.colour.addItem(_("Automatic"))
         for colour, (name, *_values) in enumerate(COURSE_COLOURS):
             self.colour.addItem(icon("book", course_role(0, colour)), _(name), colour)
         self.colour.setCurrentIndex(0 if initial.colour is None else initial.colour + 1)
+        self.language = LocaleField("course_dialog.locale", initial.locale, self.session.school_locale)
         self.add(
             form_field(_("&Title"), self.title),
             hbox(
@@ -85,7 +91,9 @@ class CourseDialog(FormDialog):
                 stretch=0,
             ),
             form_field(_("&Description"), self.description),
+            self.language,
         )
+        self.language.setVisible(self.session.supports_locales)
         FormAutosave(self, context, str(self.course or "new"))
 
     async def submit_form(self) -> None:
@@ -97,17 +105,28 @@ class CourseDialog(FormDialog):
             code=code,
             description=self.description.toPlainText().strip(),
             colour=self.colour.currentData(),
+            locale=self.language.tag(),
         )
         if self._old is None:
             self.course = (await courses_api.create_course(self.session, content)).record_id
         else:
-            await courses_api.edit_course(
-                self.session,
-                course=self.course,
-                replaces=self._old.revision,
-                content=content,
-                previous=self._initial,
+            await self._edit(self._old, content)
+
+    async def _edit(self, old: CourseRow, content: Course) -> None:
+        locale = replace(old, content=content).locale
+        rereading = None
+        if locale != old.locale:
+            rereading = await preview_rereading(self.session, self.course, locale)
+            note = _(
+                "Numbers in submitted answers will be read in the new language and region. "
+                "Points that you entered by hand are kept. Students see the new grades when you release them."
             )
+            await confirm_changes(self, self.context, rereading.changes, note=note)
+        await courses_api.edit_course(
+            self.session, course=self.course, replaces=old.revision, content=content, previous=old.content
+        )
+        if rereading is not None:
+            await rereading.apply()
 
 
 class _CohortPicker(CheckList):
@@ -552,7 +571,7 @@ class CopyCourseDialog(FormDialog):
         self._refresh_preview()
 
     def _build_spin_box(self, name: str, accessible_name: str, value: int, maximum: int) -> QSpinBox:
-        spin = named(QSpinBox(), name, accessible_name)
+        spin = named(SpinBox(), name, accessible_name)
         spin.setRange(0, maximum)
         spin.setValue(value)
         spin.valueChanged.connect(lambda _value: self._refresh_preview())

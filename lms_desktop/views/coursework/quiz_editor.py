@@ -65,7 +65,7 @@ class QuizEditor(CourseworkEditor):
 
     async def preview(self) -> None:
         """Let the user take the unpublished quiz as it is in the form."""
-        QuizPreviewDialog(self, self.context, await self._build_key()).open()
+        QuizPreviewDialog(self, self.context, await self._build_key(), self._bank.locale).open()
 
     async def save_own_tabs(self) -> None:
         if self.is_edited(self.settings):

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from hashlib import sha256
 
 from PySide6.QtCore import QUrl
-from PySide6.QtWidgets import QCheckBox, QSpinBox, QWidget
+from PySide6.QtWidgets import QCheckBox, QWidget
 
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.errors import InvalidInputError
@@ -26,6 +26,7 @@ from lms_desktop.views.widgets.common import button, named, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 MAX_WORDING_LENGTH = 1_000
 TEMPLATES = (
@@ -123,7 +124,7 @@ class ImageDialog(Dialog):
             "image_dialog.alt", _("Alt text"), span.text, max(MAX_WORDING_LENGTH, len(span.text))
         )
         width = named(
-            QSpinBox(maximum=max(MAX_IMAGE_SIDE, span.width), singleStep=50),
+            SpinBox(maximum=max(MAX_IMAGE_SIDE, span.width), singleStep=50),
             "image_dialog.width",
             _("Width in pixels"),
         )

@@ -57,6 +57,7 @@ from lms_desktop.views.widgets.common import (
 )
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 NUMBER_WIDTH = 120
 CATEGORY_WIDTH = 200
@@ -173,7 +174,7 @@ class CategoriesEditor(QWidget):
             row = _CategoryFields(
                 line_edit(f"{prefix}.name", _("Category"), name, MAX_LABEL_LENGTH),
                 line_edit(f"{prefix}.weight", _("Weight (%)"), weight, 8),
-                named(QSpinBox(maximum=MAX_DROPPED, value=drop), f"{prefix}.drop", _("Drop lowest")),
+                named(SpinBox(maximum=MAX_DROPPED, value=drop), f"{prefix}.drop", _("Drop lowest")),
             )
             row.weight.setFixedWidth(NUMBER_WIDTH)
             row.drop.setFixedWidth(NUMBER_WIDTH)

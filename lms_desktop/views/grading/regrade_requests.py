@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from PySide6.QtWidgets import QCheckBox, QRadioButton, QSpinBox, QWidget
+from PySide6.QtWidgets import QCheckBox, QRadioButton, QWidget
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
@@ -31,6 +31,7 @@ from lms_desktop.views.submissions.rubric_card import thread_card
 from lms_desktop.views.widgets.common import Banner, hbox, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 
 class RegradeSettingsDialog(Dialog):
@@ -64,7 +65,7 @@ class RegradeSettingsDialog(Dialog):
         self._until = DueDateEdit("regrades.until", _("Until"), zone, window.until or None)
         text = _("Days after each grade is released")
         self._by_release = named(QRadioButton(text), "regrades.by_release", text)
-        self._days = named(QSpinBox(), "regrades.days", text)
+        self._days = named(SpinBox(), "regrades.days", text)
         if not self._session.supports(RegradeWindowSet(self._assignment, None, days=PAPER_WINDOW_DAYS)):
             return form_field(_("Until"), self._until, zone_hint(zone))
         by_date = named(QRadioButton(_("Until")), "regrades.by_date", _("Until"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QSpinBox
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar
 
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.formatting import format_datetime, format_size, now_ms
@@ -28,6 +28,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notice_area import ContentWithNotices
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
 REFRESH_INTERVAL_MS = 1000
@@ -71,7 +72,7 @@ class BackupPage(Page):
         self.hour = DropDown("backup.hour", _("Backup time"))
         for hour in range(24):
             self.hour.addItem(f"{hour:02d}:00", hour)
-        self.keep = named(QSpinBox(), "backup.keep", _("Backups to keep"))
+        self.keep = named(SpinBox(), "backup.keep", _("Backups to keep"))
         self.keep.setRange(1, 365)
         self.elsewhere = named(
             QCheckBox(_("&Another computer handles backups")),

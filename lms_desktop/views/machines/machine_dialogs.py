@@ -20,6 +20,7 @@ from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, h
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
 
@@ -125,7 +126,7 @@ class ProvisioningDialog(Dialog):
 
 
 def _create_spin_box(name: str, accessible_name: str, value: int, maximum: int) -> QSpinBox:
-    box = named(QSpinBox(), name, accessible_name)
+    box = named(SpinBox(), name, accessible_name)
     box.setRange(1, maximum)
     box.setValue(value)
     return box

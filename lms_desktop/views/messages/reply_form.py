@@ -10,7 +10,7 @@ from functools import partial
 import msgspec
 from PySide6.QtCore import QSize, Qt, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QRadioButton, QSpinBox, QWidget
+from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QRadioButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.courses import sources as sources_api
@@ -47,6 +47,7 @@ from lms_desktop.views.widgets.dialogs import Dialog, FormErrorBanner, form_fiel
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import describe_error
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tasks import TaskScope
 
 NAME_WIDTH = 130
@@ -366,7 +367,7 @@ class PagePickerDialog(Dialog):
         self.document = DropDown("page_picker.document", _("Document"))
         self.document.elide_to(20)
         self.document.currentIndexChanged.connect(lambda _: self._on_document())
-        self.page = named(QSpinBox(), "page_picker.page", _("Page"))
+        self.page = named(SpinBox(), "page_picker.page", _("Page"))
         self.page.setMinimumWidth(90)
         self.quote = named(QPlainTextEdit(), "page_picker.quote", _("Passage to highlight (optional)"))
         self.quote.setTabChangesFocus(True)

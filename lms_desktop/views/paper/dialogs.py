@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from functools import partial
 
-from PySide6.QtWidgets import QSpinBox, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.review import PileIssueKind
@@ -16,6 +16,7 @@ from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 PREVIEW_HEIGHT = 280  # pixels
 
@@ -26,7 +27,7 @@ class SplitPagesDialog(Dialog):
     def __init__(self, parent: QWidget, messages: Notifier, scope: str, total: int, suggestion: int) -> None:
         super().__init__(parent, "split_pages", _("Split into scripts"), _("&Split"), messages, width=460)
         self._total = total
-        self.count = named(QSpinBox(), "split_pages.count", _("Pages per script"))
+        self.count = named(SpinBox(), "split_pages.count", _("Pages per script"))
         self.count.setRange(1, min(total, MAX_SCRIPT_PAGES))
         self.count.setValue(suggestion)
         self.count.selectAll()

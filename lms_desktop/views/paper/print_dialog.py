@@ -8,7 +8,7 @@ from typing import Final, NamedTuple, cast, get_args
 
 from PySide6.QtCore import QLocale, QTimeZone
 from PySide6.QtGui import QPageSize
-from PySide6.QtWidgets import QProgressBar, QSpinBox, QTabBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QTabBar, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.coursework.printing import (
@@ -36,6 +36,7 @@ from lms_desktop.views.widgets.dialogs import (
     form_field,
 )
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 
 DEFAULT_SPARES: Final = 2
@@ -85,7 +86,7 @@ class _PrintForm(QWidget):
         self._audience.addItem(_("Selected students"))
         self._students = PeoplePicker("print_test.students", _("Students"), _("No students to select."))
         self._students.set_choices(_list_choices(source))
-        self._spares = named(QSpinBox(maximum=MAX_SPARES), "print_test.spares", _("Spare copies"))
+        self._spares = named(SpinBox(maximum=MAX_SPARES), "print_test.spares", _("Spare copies"))
         self._spares.setValue(DEFAULT_SPARES)
         self._spares.setToolTip(_("They have a line for a name. After scanning, you say whose they are."))
 

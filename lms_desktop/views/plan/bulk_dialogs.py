@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 
-from PySide6.QtWidgets import QProgressBar, QSpinBox
+from PySide6.QtWidgets import QProgressBar
 
 from lms_desktop.client import bulk_publishing as bulk
 from lms_desktop.client.courses.plan import Plan, PlanItem
@@ -19,6 +19,7 @@ from lms_desktop.views.widgets.common import label, named
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, default_publish_time, zone_hint
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 BulkAction = Callable[[Progress], Awaitable[bulk.BulkResult]]
 
@@ -112,7 +113,7 @@ class BulkPostDialog(BulkDialog):
         self._target = DropDown("bulk_dialog.course", _("Course"))
         for row in courses:
             self._target.addItem(f"{row.content.title} ({row.content.code})", row.course)
-        self._days = named(QSpinBox(minimum=-999, maximum=999), "bulk_dialog.days", _("Days to add to dates"))
+        self._days = named(SpinBox(minimum=-999, maximum=999), "bulk_dialog.days", _("Days to add to dates"))
         hint = _(
             "Published items are published there too, and drafts stay drafts. Quizzes and scheduled items "
             "appear as many days later as you add."

@@ -11,7 +11,7 @@ from textwrap import shorten
 import msgspec
 from msgspec.structs import replace
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QDoubleSpinBox, QLabel, QPlainTextEdit, QTabWidget, QWidget
+from PySide6.QtWidgets import QLabel, QPlainTextEdit, QTabWidget, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.assessment.code_tests import (
@@ -59,6 +59,7 @@ from lms_desktop.views.widgets.dialogs import (
 )
 from lms_desktop.views.widgets.import_preview import ImportPreview
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.number_fields import DecimalSpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
 _KINDS = {
@@ -101,7 +102,7 @@ class CaseListEditor(QWidget):
         self._script = line_edit("suite.case_script", _("File to run"), "", MAX_PATH_LENGTH)
         self._script.setPlaceholderText(_("As in Options"))
         self._any_order = check_box("suite.any_order", _("Lines in any order"))
-        self._points = named(QDoubleSpinBox(maximum=1_000), "suite.points", _("Points"))
+        self._points = named(DecimalSpinBox(maximum=1_000), "suite.points", _("Points"))
         self._hidden = check_box("suite.hidden", _("Hidden from students"))
         self._solution = check_box("suite.solution", _("Students write this file themselves"))
         self._solution.clicked.connect(self._set_solution)

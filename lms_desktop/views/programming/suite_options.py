@@ -3,15 +3,17 @@
 import re
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QSpinBox, QWidget
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QWidget
 
 from lms_desktop.assessment.code_tests import MAX_TIME_LIMIT_S, CodeTestSuite, ModelLimits
+from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.assessment.output_comparison import Comparison
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import N_, _
 from lms_desktop.sandbox.autograder import MODEL_TIME_FACTOR
 from lms_desktop.views.widgets.common import hbox, label, named, vbox
 from lms_desktop.views.widgets.dialogs import form_field, line_edit
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 _FLAGS = {
     "ignore_case": N_("Ignore upper and lower case"),
@@ -32,7 +34,7 @@ class SuiteOptions(QWidget):
     def __init__(self, suite: CodeTestSuite) -> None:
         super().__init__()
         self._script = line_edit("suite.script", _("File to run"), suite.script, 100)
-        self._time = named(QSpinBox(), "suite.time", _("Time limit per test, in seconds"))
+        self._time = named(SpinBox(), "suite.time", _("Time limit per test, in seconds"))
         self._time.setRange(1, MAX_TIME_LIMIT_S)
         self._time.setValue(suite.time_limit_s)
         self._limits = label("", "muted", wrap=True)
@@ -98,7 +100,7 @@ class SuiteOptions(QWidget):
 
 
 def _tolerance(field: QLineEdit) -> float:
-    text = field.text().strip().replace(",", ".") or "0"
+    text = plain_digits(field.text()).strip().replace(",", ".") or "0"
     if not re.fullmatch(r"\d*\.?\d+([eE][-+]?\d\d?)?", text):
         raise InvalidInputError(_("Enter a tolerance such as 0.01, or 0."), location=field.accessibleName())
     return float(text)

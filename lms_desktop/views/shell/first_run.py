@@ -53,12 +53,15 @@ class FirstRunWizard:
         self._view.restore_view.restore_requested.connect(self._restore)
         window.show_view(self._view)
 
-    def _create_school(self, school: str, zone: str, name: str, username: str, kit: Path) -> None:
+    def _create_school(
+        self, school: str, zone: str, locale: str, name: str, username: str, kit: Path
+    ) -> None:
         async def work() -> None:
             created = await setup.create_school(
                 self._window.link,
                 school=school,
                 zone=zone,
+                locale=locale,
                 administrator_name=name,
                 administrator_username=username,
                 kit=kit,

@@ -47,6 +47,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, secret_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
 from lms_desktop.views.widgets.layouts import MasonryLayout
+from lms_desktop.views.widgets.locale_field import LocaleField
 from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.preferences import IDLE_MINUTES, SCALE_PERCENTAGES, SCHEMES
 
@@ -329,7 +330,7 @@ def _info_row(name: str, value: QLabel):
 
 
 class SchoolSettingsDialog(Dialog):
-    """Edits the school's name, time zone, PIN policy and safety message."""
+    """Edits the school's name, time zone, language, PIN policy and safety message."""
 
     def __init__(self, parent: QWidget, context: PageContext, on_saved: Callable[[], None]) -> None:
         super().__init__(
@@ -346,6 +347,8 @@ class SchoolSettingsDialog(Dialog):
         self.name = named(QLineEdit(context.session.school), "school.name", _("School name"))
         self.name.setMaxLength(limits.MAX_NAME_LENGTH)
         self.zone = time_zone_combo("school.zone", _("School time zone"), context.zone)
+        scope = _("For courses that have none of their own. No grade changes until an instructor accepts it.")
+        self.language = LocaleField("school.locale", context.session.school_locale.tag, hint=scope)
         self.pins = named(
             QCheckBox(_("Allow students to unlock with a &PIN")),
             "school.pins",
@@ -375,6 +378,7 @@ class SchoolSettingsDialog(Dialog):
                 self.zone,
                 _("Existing due dates do not move. They are shown in the new time zone."),
             ),
+            self.language,
             self.by_surname,
             self.pins,
             label(
@@ -400,6 +404,7 @@ class SchoolSettingsDialog(Dialog):
             gap=12,
         )
         self.add(hbox(settings, safety_column, gap=32, stretch=1))
+        self.language.setVisible(context.session.supports_locales)
         self.on_submit = self._save
         FormAutosave(self, context, "settings")
 
@@ -411,6 +416,7 @@ class SchoolSettingsDialog(Dialog):
             self._session,
             name=self.name.text(),
             zone=self.zone.currentText(),
+            locale=self.language.tag(),
             student_pins=self.pins.isChecked(),
             sort_by_surname=self.by_surname.isChecked(),
             safety_message=self.safety_message.toPlainText(),

@@ -9,6 +9,7 @@ from PySide6.QtCore import QProcess, QTimer, QUrl, Signal
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QLineEdit, QStackedWidget, QWidget
 
+from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.views.signin.restore import RestoreView
@@ -29,6 +30,7 @@ from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.language_button import language_button
+from lms_desktop.views.widgets.locale_field import LocaleField, suggest_locale
 from lms_desktop.views.widgets.notifications import describe_error
 
 DEMO_COOLDOWN_MS = 20_000  # long enough for the demo window to open
@@ -37,7 +39,7 @@ DEMO_COOLDOWN_MS = 20_000  # long enough for the demo window to open
 class WelcomeView(QWidget):
     """The first-run wizard: a menu and pages for creating, joining and restoring a school."""
 
-    create_requested = Signal(str, str, str, str, object)  # school, zone, name, username, kit path
+    create_requested = Signal(str, str, str, str, str, object)  # school, zone, locale, name, username, kit
     join_requested = Signal(object)  # path of the provisioning file
     language_chosen = Signal(str)
 
@@ -117,6 +119,9 @@ class WelcomeView(QWidget):
     def _build_create_page(self) -> QWidget:
         self.school = named(QLineEdit(), "welcome.school", _("School name"))
         self.zone = time_zone_combo("welcome.zone", _("School time zone"))
+        self._suggested = suggest_locale(self.zone.currentText())
+        self.language = LocaleField("welcome.locale", self._suggested.tag)
+        self.zone.currentIndexChanged.connect(self._suggest_locale)
         self.name = named(QLineEdit(), "welcome.name", _("Your name"))
         self.username = named(QLineEdit(), "welcome.username", _("Your username"))
         self.create_problem = FormErrorBanner(self)
@@ -140,6 +145,7 @@ class WelcomeView(QWidget):
             4,
             form_field(_("&School name"), self.school),
             form_field(_("&Time zone"), self.zone, _("All due dates use this time zone.")),
+            self.language,
             form_field(_("Your &name"), self.name),
             form_field(
                 _("Your &username"), self.username, _("Use lower-case letters, digits, dots and hyphens.")
@@ -220,6 +226,12 @@ class WelcomeView(QWidget):
         if first is not None:
             first.setFocus()
 
+    def _suggest_locale(self, zone_index: int) -> None:
+        """Follow the time zone, unless the user has chosen something else."""
+        if self.language.box.currentData() == self._suggested.tag:
+            self._suggested = suggest_locale(self.zone.itemText(zone_index))
+            self.language.set_tag(self._suggested.tag)
+
     def _submit_create_form(self) -> None:
         for edit, description in (
             (self.school, _("the school's name")),
@@ -230,6 +242,11 @@ class WelcomeView(QWidget):
                 self.create_problem.set_message(_("Enter {what}.").format(what=description), "danger")
                 edit.setFocus()
                 return
+        try:
+            self.language.tag()
+        except InvalidInputError as error:
+            self.create_problem.set_message(error.message, "danger")
+            return
         self.create_problem.set_message("")
         choose_save_path(self, _("Save the recovery kit"), "recovery-kit.pdf", self._create)
 
@@ -239,6 +256,7 @@ class WelcomeView(QWidget):
         self.create_requested.emit(
             self.school.text().strip(),
             self.zone.currentText(),
+            self.language.tag(),
             self.name.text().strip(),
             self.username.text().strip(),
             kit,

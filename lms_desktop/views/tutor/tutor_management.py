@@ -11,7 +11,6 @@ from PySide6.QtWidgets import (
     QComboBox,
     QLineEdit,
     QRadioButton,
-    QSpinBox,
     QTabWidget,
     QVBoxLayout,
     QWidget,
@@ -57,6 +56,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
 LIST_WIDTH = 470
@@ -504,7 +504,7 @@ class TutorSettingDialog(Dialog):
                 wrap=True,
             )
         )
-        self.per_hour = named(QSpinBox(), f"{name}.per_hour", _("Questions per student per hour"))
+        self.per_hour = named(SpinBox(), f"{name}.per_hour", _("Questions per student per hour"))
         self.per_hour.setRange(1, limits.MAX_QUESTIONS_PER_HOUR)
         self.per_hour.setValue(setting.per_hour or limits.DEFAULT_QUESTIONS_PER_HOUR)
         self.per_hour.setMinimumWidth(90)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterable, Sequence
 
 from PySide6.QtCore import QEvent, QObject, QSize, QSizeF, Qt, QTimer, Signal
-from PySide6.QtGui import QColor, QIntValidator, QPalette, QResizeEvent, QTextCursor, QWheelEvent
+from PySide6.QtGui import QColor, QPalette, QResizeEvent, QTextCursor, QWheelEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
     QLineEdit,
@@ -34,6 +34,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.number_fields import IntegerValidator
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 
@@ -220,7 +221,7 @@ class PdfViewer(QWidget):
             self._stack.setCurrentWidget(self.view)
             self._stack.layout().activate()  # settle the width before any page is rendered
             self._page_count_label.setText(_("of {pages}").format(pages=self.pages))
-            self._page_field.setValidator(QIntValidator(1, self.pages, self._page_field))
+            self._page_field.setValidator(IntegerValidator(1, self.pages, self._page_field))
         else:
             title = self._document.name or _("This PDF cannot be displayed")
             self.show_placeholder(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
 
@@ -18,9 +19,10 @@ from lms_desktop.views.widgets.common import Banner, named, vbox
 from lms_desktop.views.widgets.dialogs import check_box
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.number_fields import AnyDigitsMixin
 
 
-class DueDateEdit(QDateTimeEdit):
+class DueDateEdit(AnyDigitsMixin, QDateTimeEdit):
     """A date and time field in the school's time zone, regardless of this computer's."""
 
     def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
@@ -33,6 +35,7 @@ class DueDateEdit(QDateTimeEdit):
         self.setDisplayFormat(_("ddd d MMM yyyy, HH:mm"))
         self.setCalendarPopup(True)
         _style_calendar(self.calendarWidget(), zone)
+        _drop_uneven_weekday(self)
         self.setMinimumWidth(220)
         self._set_local_time(deadlines.to_local(ms, zone) if ms is not None else self._next_week())
 
@@ -106,7 +109,7 @@ class OptionalDueDateEdit(DueDateEdit):
         return deadlines.NO_DUE_DATE if self.no_date.isChecked() else super().timestamp()
 
 
-class DayEdit(QDateEdit):
+class DayEdit(AnyDigitsMixin, QDateEdit):
     """A field for a day without a time. `zone` decides on which day its calendar's weeks start."""
 
     def __init__(self, object_name: str, accessible_name: str, zone: str, day: date) -> None:
@@ -115,11 +118,19 @@ class DayEdit(QDateEdit):
         self.setDisplayFormat(_("ddd d MMM yyyy"))
         self.setCalendarPopup(True)
         _style_calendar(self.calendarWidget(), zone)
+        _drop_uneven_weekday(self)
 
     def day(self) -> date:
         """Return the value."""
         value = self.date()
         return date(value.year(), value.month(), value.day())
+
+
+def _drop_uneven_weekday(field: QDateTimeEdit) -> None:
+    """Qt misplaces typed digits when the weekday's name changes length, as it does in Arabic and Hindi."""
+    names = (field.locale().dayName(day, QLocale.FormatType.ShortFormat) for day in range(1, 8))
+    if len(set(map(len, names))) > 1:
+        field.setDisplayFormat(re.sub(r"ddd\W*", "", field.displayFormat()))
 
 
 def first_day_of_week(zone: str) -> Qt.DayOfWeek:

@@ -17,7 +17,9 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
+from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
+from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client import records
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
@@ -78,7 +80,7 @@ from lms_desktop.school.gradebook.gradebook import (
     TermOverride,
 )
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
-from lms_desktop.school.machines.lifecycle import RulesUpgrade, Void
+from lms_desktop.school.machines.lifecycle import RulesUpgrade, SchoolEdit, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
 from lms_desktop.school.quizzes.bank import QuizDraft
@@ -200,12 +202,14 @@ class Story:
         await set_staff(
             self.staff, course=self.course, people=[self.staff.person.number, admin.person.number]
         )
+        settings = SchoolEdit(admin.school, admin.zone, sort_by_surname=False, locale="fr_FR")
+        await admin.send(settings, label="")
         row = await course.get_course(self.staff, self.course)
         await course.edit_course(
             self.staff,
             course=self.course,
             replaces=row.revision,
-            content=replace(row.content, title="Géométrie Γεωμετρία"),
+            content=replace(row.content, title="Géométrie Γεωμετρία", locale="fr_CA"),
         )
 
     async def _define_terms(self) -> None:
@@ -406,6 +410,8 @@ class Story:
         efficiency = Numeric(
             (NumericAnswer("0.2", "1", is_relative=True),), percent_is_hundredths=True, significant_figures=2
         )
+        country = ShortAnswer((WeightedAnswer("Pérou", FULL_CREDIT),), ignore_accents=True)
+        await bank.add([QuizItem("Where is Lima?", country)])
         items, _ = await bank.add([*ITEMS.values(), QuizItem("What is its efficiency?", efficiency)])
         await save_quiz_draft(
             bank,
@@ -424,9 +430,8 @@ class Story:
             await proctoring.add_time(staff, quiz, [student.person.number], 5)
             for prompt in attempt.questions:
                 if values := key.items[prompt.item].body.solution():
-                    attempt.answer(
-                        Response(prompt.item, values if student is self.mia else ("1", *values[1:]))
-                    )
+                    typed = values if student is self.mia else ("1", *values[1:])
+                    attempt.answer(Response(prompt.item, typed, locale=quiz.locale.tag))
                 elif prompt.kind == "file_upload":
                     upload = await upload_response_file(student, quiz, self.file("drawing.txt"), ())
                     attempt.answer(Response(prompt.item, files=(upload,)))
@@ -445,7 +450,7 @@ class Story:
         for scored in (await scorer.load()).all_counted().values():
             for response in scored.responses:
                 if response.points is None:
-                    await scorer.save_mark(scored, response.response, ResponseMark(150, "Good"))
+                    await scorer.save_mark(scored, response.response, ResponseMark(150, "Good", "fr_FR"))
         await scorer.score()
         await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=exam))
 

@@ -16,6 +16,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import load_inbox
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.records import release_with_grades
+from lms_desktop.locales import NO_LOCALE
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
 from lms_desktop.views.quizzes.attempts.paper_answers import answer_card
@@ -138,7 +139,7 @@ def test_a_question_says_where_its_picture_is(open_app) -> None:
     prompt = item.prompt()
     scored = score_response(item, prompt, Response(0), ResponseMark(), is_withdrawn=False)
     scored = dataclasses.replace(scored, origin=AnswerOrigin((AnswerState.READ,), ()))
-    card = answer_card(OwnAnswer(1, scored, None))
+    card = answer_card(OwnAnswer(1, scored, None, NO_LOCALE))
     text = card.findChild(ItemText, "quiz_review.1.text")
     open_app("A").wait_until(lambda: "[Picture on the printed test]" in text.toPlainText())
     assert "5c1e" not in text.toPlainText()

@@ -23,6 +23,7 @@ from lms_desktop.client.records import load_records, save_record, upload_blob
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor.practice_results import load_own_history
 from lms_desktop.client.tutor.reviews import DueReview
+from lms_desktop.locales import NO_LOCALE
 from lms_desktop.school.quizzes.quiz_records import PracticeKey
 from lms_desktop.school.quizzes.quizzes import QuizRow
 from lms_desktop.views import dashboard
@@ -345,7 +346,9 @@ def test_staff_write_order_and_preview_hints(omar: Actor) -> None:
 
 def test_editing_keeps_hints_and_their_images(omar: Actor) -> None:
     course = omar.run(list_courses(omar.window.session))[0].course
-    dialog = ItemDialog(omar.page, omar.page.context, course, GUIDED, "guided", AsyncMock(), ())
+    dialog = ItemDialog(
+        omar.page, omar.page.context, course, GUIDED, "guided", AsyncMock(), (), locale=NO_LOCALE
+    )
     for row in range(len(GUIDED.hints)):
         dialog.hints.list.setCurrentRow(row)
     dialog.name.setText("Renamed")

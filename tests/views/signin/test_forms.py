@@ -260,7 +260,7 @@ def test_enter_advances_through_create_school_form_and_submits(
         assert not requests
         QTest.keyClicks(edit, "ines")
         QTest.keyClick(edit, Qt.Key.Key_Return)
-    assert [(school[0], *school[2:]) for school in requests] == [
+    assert [(school[0], *school[3:]) for school in requests] == [
         ("ines",) * 3 + (tmp_path / "recovery-kit.pdf",)
     ]
     assert "takes a few seconds" in view.create_problem.text()

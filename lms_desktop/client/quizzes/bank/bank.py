@@ -14,6 +14,8 @@ from lms_desktop.client.errors import ClientError, InvalidInputError, as_update_
 from lms_desktop.client.records import delete_records, load_records, read_blob, save_record, upload_blob
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, format_integer
+from lms_desktop.locales import NO_LOCALE
+from lms_desktop.school.courses.courses import get_course
 from lms_desktop.school.quizzes.bank import MAX_INLINE_BYTES, BankBatch, BankRevision, BankRevisions
 from lms_desktop.school.records import RecordRow
 from lms_desktop.text.folding import fold_text
@@ -47,11 +49,13 @@ class ItemBank:
 
     Attributes:
         questions: By ID, oldest first.
+        locale: The course's, as of the last `load`.
     """
 
     def __init__(self, session: Session, course: int) -> None:
         self.session = session
         self.course = course
+        self.locale = NO_LOCALE
         self.questions: dict[int, BankQuestion] = {}
         self._batches: dict[int, _LoadedBatch] = {}
         self._latest: dict[int, BankRevision] = {}
@@ -80,6 +84,8 @@ class ItemBank:
     async def load(self) -> None:
         """Bring `questions` up to date. Raises `ClientError` if a batch is unavailable."""
         async with self._lock:
+            for row in await self.session.query(get_course, self.course, self.session.person.number):
+                self.locale = row.locale
             batches = {}
             for record in await load_records(self.session, BankBatch, course=self.course):
                 cached = self._batches.get(record.row.slot)

@@ -7,6 +7,7 @@ from typing import Final
 from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.prompts import AnswerField
 from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.assessment.readings import localise_key
 from lms_desktop.assessment.types.base import ItemBody, describe_answers
 from lms_desktop.assessment.types.blanks import FillInBlanks
 from lms_desktop.assessment.types.single_choice import SingleChoice
@@ -14,6 +15,7 @@ from lms_desktop.documents.paper.typesetting.pieces import MM, PT, Piece, PieceG
 from lms_desktop.documents.paper.typesetting.questions import QuestionPieces
 from lms_desktop.documents.paper.typesetting.text import TextLayouts
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 
 COLUMNS: Final = 8
 KEY_SIZE: Final = 9 * PT
@@ -22,10 +24,10 @@ KeyEntries = tuple[tuple[str, str], ...]
 """The printed number and the answer of each field."""
 
 
-def key_entries(key: QuizKey, questions: Sequence[QuestionPieces]) -> KeyEntries:
+def key_entries(key: QuizKey, questions: Sequence[QuestionPieces], locale: Locale) -> KeyEntries:
     """Return the answers to one draw."""
     return tuple(
-        (question.label(index), _answer(key.items[question.prompt.item].body, index, field))
+        (question.label(index), _answer(key.items[question.prompt.item].body, index, field, locale))
         for question in questions
         for index, field in enumerate(question.prompt.fields)
     )
@@ -60,12 +62,12 @@ def _rows(texts: TextLayouts, entries: KeyEntries, width: float) -> Iterator[Pie
     yield row
 
 
-def _answer(body: ItemBody, index: int, field: AnswerField) -> str:
+def _answer(body: ItemBody, index: int, field: AnswerField, locale: Locale) -> str:
     if isinstance(body, FillInBlanks):
-        return _answer(body.blanks[index].body, 0, field)
+        return _answer(body.blanks[index].body, 0, field, locale)
     if not field.options:
         accepted = body.accepted_answers()
-        return accepted[index] if accepted else _("(grade by hand)")
+        return localise_key(accepted[index], field, locale) if accepted else _("(grade by hand)")
     letters = {
         option: option_letter(position) for position, (option, _text) in enumerate(field.displayed_options)
     }

@@ -86,7 +86,7 @@ class _RunPrinter:
                 seed = copy.seed
                 questions = number_questions(self._texts, content.draw(seed))
                 bodies = self._answer_sheet(questions) if is_sheet else self._question_pages(questions)
-                entries = key_entries(key, questions)
+                entries = key_entries(key, questions, job.locale)
             answers.append(entries)
             self._add_copy(bodies, copy.name, seed)
             yield PrintStep(number, len(job.copies) + 1)

@@ -268,7 +268,8 @@ class AttemptView(QStackedWidget):
         self.attempt.page = position
         prompt = self._prompt
         if position not in self._items:  # Kept afterwards, so that uploads continue and undo works.
-            view = self._items[position] = ItemView(prompt, self._attach, self._open_file)
+            view = ItemView(prompt, self._attach, self._open_file, locale=self.attempt.quiz.locale)
+            self._items[position] = view
             view.set_response(self.attempt.responses.get(prompt.item, Response(prompt.item)))
             view.changed.connect(partial(self._on_answered, view))
             self._item_box.addWidget(view)

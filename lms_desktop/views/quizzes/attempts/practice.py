@@ -173,7 +173,7 @@ class PracticePage(Page):
         self._add(wrap_layout(hbox(label(question.quiz.title, "small", wrap=True), report, stretch=0)))
         if question.introduction is not None:
             self._add(ItemView(question.introduction))
-        view = ItemView(question.prompt)
+        view = ItemView(question.prompt, locale=question.quiz.locale)
         if self.round.response is not None:
             view.set_response(self.round.response)
         view.changed.connect(lambda: self.round.enter(view.response()))

@@ -23,6 +23,7 @@ from lms_desktop.client.quizzes.submitting import read_response_file
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.client.tutor.practice import describe_response
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.quizzes.quizzes import QuizRow
@@ -51,10 +52,17 @@ class ResponseCard(Card):
     """A read-only question with the student's response and its result."""
 
     def __init__(
-        self, page: Page, number: int, scored: ScoredResponse, submission: SubmissionRow | None
+        self,
+        page: Page,
+        number: int,
+        scored: ScoredResponse,
+        submission: SubmissionRow | None,
+        locale: Locale,
     ) -> None:
         super().__init__()
-        self.view = ItemView(scored.prompt, open_file=partial(_preview_upload, page, submission))
+        self.view = ItemView(
+            scored.prompt, open_file=partial(_preview_upload, page, submission), locale=locale
+        )
         self.view.set_response(scored.response)
         self.view.set_read_only(True)
         if scored.prompt.fields:
@@ -160,7 +168,7 @@ class QuizReviewPage(ViewStateMixin, Page):
             self._summary.setText(_("Attempt {number}").format(number=attempt.number))
         clear_layout(self._cards)
         for number, scored in numbered(attempt.responses):
-            card = ResponseCard(self, number, scored.scaled(content.scale), attempt.submission)
+            card = ResponseCard(self, number, scored.scaled(content.scale), attempt.submission, quiz.locale)
             if scored.result.comment:
                 card.body.addWidget(label(_("Instructor's comment"), "strong"))
                 card.body.addWidget(label(scored.result.comment, wrap=True, selectable=True))

@@ -109,7 +109,7 @@ class QuestionBrowser(QWidget):
             self._previewed = row
             clear_layout(self._preview.body)
             if row is not None:
-                self._preview.body.addWidget(ItemPreview(row.item, row.item.prompt()))
+                self._preview.body.addWidget(ItemPreview(row.item, row.item.prompt(), self._bank.locale))
 
 
 def category_drop_down(object_name: str, bank: ItemBank) -> DropDown:
@@ -155,6 +155,7 @@ def new_question_button(
             f"{bank.course}/{body.kind()}",
             save,
             bank.categories,
+            locale=bank.locale,
         ).open()
 
     menu = menu_button(
@@ -185,7 +186,14 @@ def edit_question(parent: QWidget, context: PageContext, bank: ItemBank, row: Ba
         notify_saved(context, await bank.change({row.question: item}), _("Question saved"))
 
     dialog = ItemDialog(
-        parent, context, bank.course, row.item, f"{bank.course}/{row.question}", save, bank.categories
+        parent,
+        context,
+        bank.course,
+        row.item,
+        f"{bank.course}/{row.question}",
+        save,
+        bank.categories,
+        locale=bank.locale,
     )
     dialog.open()
     return dialog

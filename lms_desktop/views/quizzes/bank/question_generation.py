@@ -114,7 +114,14 @@ class GenerateQuestionsDialog(Dialog):
         def review() -> None:
             autosave = f"{self._bank.course}/{source.document}/{draft.item.title}"
             ItemDialog(
-                self, self._context, self._bank.course, draft.item, autosave, save, self._bank.categories
+                self,
+                self._context,
+                self._bank.course,
+                draft.item,
+                autosave,
+                save,
+                self._bank.categories,
+                locale=self._bank.locale,
             ).open()
 
         card.body.addLayout(

@@ -42,13 +42,14 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
 QuizEntry = FixedQuestion | RandomDraw
 
 
 def spin_box(object_name: str, title: str, value: int, minimum: int, maximum: int) -> QSpinBox:
-    box = named(QSpinBox(minimum=minimum, maximum=maximum), object_name, title)
+    box = named(SpinBox(minimum=minimum, maximum=maximum), object_name, title)
     box.setValue(value)
     return box
 

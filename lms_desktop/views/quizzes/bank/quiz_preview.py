@@ -8,6 +8,7 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.views.quizzes.items.item_preview import ItemPreview
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Card, button, clear_layout, hbox, label
@@ -15,11 +16,12 @@ from lms_desktop.views.widgets.dialogs import Dialog
 
 
 class QuizPreviewDialog(Dialog):
-    def __init__(self, parent: QWidget, context: PageContext, key: QuizKey) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, key: QuizKey, locale: Locale) -> None:
         super().__init__(
             parent, "quiz_preview", _("Student preview"), _("Close"), context.messages, width=820
         )
         self._key = key
+        self._locale = locale
         self._content = key.content()
         self._heading = label("", "section")
         self._score = label("", "muted")
@@ -45,7 +47,7 @@ class QuizPreviewDialog(Dialog):
         self._index: int = index
         prompt = self._prompts[index]
         clear_layout(self._card.body)
-        self.preview = ItemPreview(self._key.items[prompt.item], prompt)
+        self.preview = ItemPreview(self._key.items[prompt.item], prompt, self._locale)
         self.preview.view.set_response(self._responses[index])
         self.preview.view.changed.connect(self._update_score)
         self._card.body.addWidget(self.preview)

@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QWheelEvent
 from PySide6.QtWidgets import QLineEdit, QWidget
@@ -12,6 +13,7 @@ from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
 from lms_desktop.i18n import _, decimal_separator
+from lms_desktop.locales import Locale
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
 from lms_desktop.views.widgets.common import named, vbox
 from lms_desktop.views.widgets.fields import DropDown
@@ -96,12 +98,13 @@ class AnswerWidget(QWidget):
     marked = Signal(bool)
     """Emitted with whether a score is now shown with the answer."""
 
-    def __init__(self, prompt: ItemPrompt, handlers: FileHandlers, prefix: str) -> None:
+    def __init__(self, prompt: ItemPrompt, handlers: FileHandlers, prefix: str, locale: Locale) -> None:
         super().__init__()
         self.prompt = prompt
         self.handlers = handlers
         self.prefix = prefix
-        self.decimal_comma = decimal_separator() == ","
+        has_comma = not locale.tag and decimal_separator() == ","
+        self._blank = Response(prompt.item, decimal_comma=has_comma, locale=locale.tag)
         self.inputs: list[Any] = []
         self.body = vbox(gap=10)
         self.setLayout(self.body)
@@ -130,14 +133,17 @@ class AnswerWidget(QWidget):
     def _on_input(self, *_args: object) -> None:
         self.changed.emit()
 
+    @property
+    def number_locale(self) -> Locale:
+        """The course's locale, or the one in which the shown response was given."""
+        return self._blank.number_locale
+
     def response(self) -> Response:
-        return Response(
-            self.prompt.item, tuple(field.value() for field in self.inputs), (), self.decimal_comma
-        )
+        return replace(self._blank, values=tuple(field.value() for field in self.inputs))
 
     def set_response(self, response: Response) -> None:
         if response.is_answered:
-            self.decimal_comma = response.decimal_comma
+            self._blank = replace(self._blank, decimal_comma=response.decimal_comma, locale=response.locale)
         for index, field in enumerate(self.inputs):
             if field.value() != response.value(index):
                 field.set_value(response.value(index))

@@ -7,14 +7,16 @@ from msgspec.structs import astuple, replace
 from PySide6.QtCore import QTimer, Signal
 from PySide6.QtWidgets import QCheckBox, QGridLayout, QWidget
 
+from lms_desktop.assessment.numbers import delocalise_numbers, localise_numbers
 from lms_desktop.assessment.prompts import MAX_PARTS
 from lms_desktop.assessment.text import item_html
 from lms_desktop.assessment.types.base import FULL_CREDIT, STANDARD_CREDITS
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.i18n import _
+from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.text.html_blocks import Block, leaves
 from lms_desktop.views.editor.text_edit import RichTextEdit
-from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown
+from lms_desktop.views.quizzes.items.answer_widget import ClosedWheelDropDown, TextInput
 from lms_desktop.views.widgets.common import (
     button,
     clear_layout,
@@ -203,6 +205,7 @@ class BodyEditor(QWidget):
     """Edits an `ItemBody`. A subclass implements `build` and calls `bind` for each attribute.
 
     `supports` is `Session.supports`. Offer a setting only if it accepts a body that uses the setting.
+    Numbers are shown and typed in `locale`, the course's.
     """
 
     PROMPT_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
@@ -216,9 +219,11 @@ class BodyEditor(QWidget):
         body: Any,
         question_text: ItemTextEdit,
         supports: Callable[[object], bool] = lambda _value: True,
+        locale: Locale = NO_LOCALE,
     ) -> None:
         super().__init__()
         self.supports = supports
+        self.number_locale = locale
         self.prefix = prefix
         self.original = body
         self.question_text = question_text
@@ -262,3 +267,17 @@ def credit_columns() -> tuple[EditorColumn, ...]:
     return EditorColumn("credit", _("Credit"), CreditInput, 0), EditorColumn(
         "feedback", _("Feedback"), stretch=2
     )
+
+
+class NumberKeyInput(TextInput):
+    """A number or an expression that is shown and typed in `locale`. Its value is as keys are stored."""
+
+    def __init__(self, object_name: str, accessible_name: str, *, locale: Locale) -> None:
+        super().__init__(object_name, accessible_name)
+        self._locale = locale
+
+    def value(self) -> str:
+        return delocalise_numbers(super().value(), self._locale)
+
+    def set_value(self, value: str) -> None:
+        super().set_value(localise_numbers(value, self._locale))

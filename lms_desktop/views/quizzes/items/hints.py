@@ -7,6 +7,7 @@ from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.walkthrough import HintProgress, Walkthrough
 from lms_desktop.i18n import _
+from lms_desktop.locales import get_locale
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.quizzes.items.item_view import ItemView, Verdict
 from lms_desktop.views.widgets.common import (
@@ -42,7 +43,7 @@ class HintCard(Card):
     def __init__(self, name: str, hint: HintProgress) -> None:
         super().__init__(padding=12)
         self._hint = hint
-        self.view = ItemView(hint.prompt, name=name)
+        self.view = ItemView(hint.prompt, name=name, locale=get_locale(hint.response.locale))
         self.view.set_response(hint.response)
         self.view.changed.connect(self._on_input)
         self.view.answer.entered.connect(self._check)

@@ -14,6 +14,7 @@ from lms_desktop.assessment.items import MARKED_TYPES, AnyBody, PracticeHint
 from lms_desktop.assessment.prompts import MAX_PARTS
 from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.text.tex_text import replace_tex
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor, ItemTextEdit
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
@@ -30,7 +31,7 @@ class _HintForm(QWidget):
 
     changed = Signal()
 
-    def __init__(self, hint: PracticeHint, supports: Callable[[object], bool]) -> None:
+    def __init__(self, hint: PracticeHint, supports: Callable[[object], bool], locale: Locale) -> None:
         super().__init__()
         self._original = hint
         self._title = line_edit(f"{_NAME}.title", _("Title"), hint.title, 1_000)
@@ -41,7 +42,9 @@ class _HintForm(QWidget):
         self.setLayout(vbox(form_field(_("Title"), self._title), form_field(caption, self.text)))
         self._key: BodyEditor | None = None
         if hint.body is not None:
-            self._key = TYPE_WIDGETS[hint.body.kind()].editor(f"{_NAME}.key", hint.body, self.text, supports)
+            self._key = TYPE_WIDGETS[hint.body.kind()].editor(
+                f"{_NAME}.key", hint.body, self.text, supports, locale
+            )
             self._key.changed.connect(self.changed)
             self.layout().addWidget(self._key)
         self._title.textChanged.connect(self.changed)
@@ -57,11 +60,14 @@ class HintsEditor(QWidget):
 
     input_changed = Signal()
 
-    def __init__(self, hints: Sequence[PracticeHint], supports: Callable[[object], bool]) -> None:
+    def __init__(
+        self, hints: Sequence[PracticeHint], supports: Callable[[object], bool], locale: Locale
+    ) -> None:
         super().__init__()
         self.setObjectName(_NAME)
         self._hints = list(hints)
         self._supports = supports
+        self._locale = locale
         self._form: _HintForm | None = None
         self.list = named(QListWidget(), f"{_NAME}.list", _("Hints"))
         self.list.setFixedHeight(LIST_HEIGHT)
@@ -119,7 +125,7 @@ class HintsEditor(QWidget):
         if self._form is not None:
             self._form.changed.disconnect()
         clear_layout(self._form_box)
-        self._form = None if row < 0 else _HintForm(self._hints[row], self._supports)
+        self._form = None if row < 0 else _HintForm(self._hints[row], self._supports, self._locale)
         if self._form is not None:
             self._form.changed.connect(partial(self._on_edit, row, self._form))
             self._form_box.addWidget(self._form)

@@ -16,6 +16,7 @@ from lms_desktop.client.errors import InvalidInputError, as_input_error
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.quizzes.bank.images import embed_images
 from lms_desktop.i18n import N_, _
+from lms_desktop.locales import Locale
 from lms_desktop.views.editor.editor import EditorArea
 from lms_desktop.views.quizzes.items.body_editor import ItemTextEdit
 from lms_desktop.views.quizzes.items.hints_editor import HintsEditor
@@ -53,19 +54,28 @@ class _KeyField(QWidget):
     input_changed = Signal()
 
     def __init__(
-        self, body: AnyBody, text: ItemTextEdit, supports: Callable[[object], bool], *, is_correction: bool
+        self,
+        body: AnyBody,
+        text: ItemTextEdit,
+        supports: Callable[[object], bool],
+        locale: Locale,
+        *,
+        is_correction: bool,
     ) -> None:
         super().__init__()
         self._is_correction = is_correction
         self.setObjectName("item_dialog.key")
         self._text = text
         self._supports = supports
+        self._locale = locale
         self.setLayout(vbox())
         self._set_body(body)
 
     def _set_body(self, body: AnyBody) -> None:
         clear_layout(self.layout())
-        self.editor = TYPE_WIDGETS[body.kind()].editor("item_dialog", body, self._text, self._supports)
+        self.editor = TYPE_WIDGETS[body.kind()].editor(
+            "item_dialog", body, self._text, self._supports, self._locale
+        )
         if self._is_correction:
             self.editor.lock_prompt()
         self.editor.changed.connect(self.input_changed)
@@ -86,9 +96,10 @@ class ItemDialog(Dialog):
         autosave_name: Identifies the question for autosave.
         categories: The bank's categories, or None to correct a published key. That hides the name, category
             and points, and disables what students see.
+        locale: The course's, in which numbers are typed.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913
         self,
         parent: QWidget,
         context: PageContext,
@@ -97,9 +108,12 @@ class ItemDialog(Dialog):
         autosave_name: str,
         save: Callable[[QuizItem], Awaitable[object]],
         categories: Sequence[str] | None = None,
+        *,
+        locale: Locale,
     ) -> None:
         super().__init__(parent, "item_dialog", _(item.body.LABEL), _("Save"), context.messages, width=880)
         self._save = save
+        self._locale = locale
         self._original = item
         self._session = context.session
         self.name = line_edit("item_dialog.name", _("Name"), item.name, 1_000)
@@ -112,18 +126,16 @@ class ItemDialog(Dialog):
         self.text = ItemTextEdit("item_dialog.text", _("Question text"), lines=3)
         self.text.set_value(item.text)
         is_correction = categories is None
-        self.key = _KeyField(item.body, self.text, context.session.supports, is_correction=is_correction)
+        self.key = _KeyField(
+            item.body, self.text, context.session.supports, locale, is_correction=is_correction
+        )
         self.feedback = {
             name: ItemTextEdit(f"item_dialog.{name}", _(title), lines=3)
             for name, title in FEEDBACK_TITLES.items()
         }
         for name, field in self.feedback.items():
             field.set_value(getattr(item, name))
-        self.hints = HintsEditor(item.hints, context.session.supports)
-        self.skills = text_edit("item_dialog.skills", _("Skills"), "\n".join(item.skills), 70)
-        self.skills.setMaximumHeight(100)
-        self.attribution = ItemTextEdit("item_dialog.attribution", _("Source and licence"), lines=2)
-        self.attribution.set_value(item.attribution)
+        self._create_practice_fields(item)
         details = wrap_layout(hbox(*map(_titled, (self.name, self.category, self.points)), gap=12))
         self.points.parentWidget().setMaximumWidth(90)
         self._preview = vbox()
@@ -159,6 +171,13 @@ class ItemDialog(Dialog):
         else:
             self.text.setFocus()
             FormAutosave(self, context, autosave_name)
+
+    def _create_practice_fields(self, item: QuizItem) -> None:
+        self.hints = HintsEditor(item.hints, self._session.supports, self._locale)
+        self.skills = text_edit("item_dialog.skills", _("Skills"), "\n".join(item.skills), 70)
+        self.skills.setMaximumHeight(100)
+        self.attribution = ItemTextEdit("item_dialog.attribution", _("Source and licence"), lines=2)
+        self.attribution.set_value(item.attribution)
 
     def _practice_tabs(self) -> list[tuple[str, tuple[QWidget, ...]]]:
         """Return the titles and contents of the tabs for hints, skills and attribution."""
@@ -208,7 +227,7 @@ class ItemDialog(Dialog):
         if tab == self.tabs.count() - 1:
             try:
                 item = self.item()
-                self._preview.addWidget(Card(ItemPreview(item, item.prompt())))
+                self._preview.addWidget(Card(ItemPreview(item, item.prompt(), self._locale)))
             except InvalidInputError as error:
                 self._preview.addWidget(Banner(str(error), "warning"))
 

@@ -10,6 +10,7 @@ from lms_desktop.assessment.prompts import ItemPrompt, ResponseFile
 from lms_desktop.assessment.walkthrough import Walkthrough
 from lms_desktop.client.errors import file_read_error
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.views.quizzes.items.hints import HintCard
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.widgets.common import button, hbox, vbox
@@ -18,11 +19,12 @@ from lms_desktop.views.widgets.common import button, hbox, vbox
 class ItemPreview(QWidget):
     """Lets staff answer a question and its sub-questions as a student would. Nothing is stored."""
 
-    def __init__(self, item: QuizItem, prompt: ItemPrompt) -> None:
+    def __init__(self, item: QuizItem, prompt: ItemPrompt, locale: Locale = NO_LOCALE) -> None:
         super().__init__()
         self._item = item
+        self._locale = locale
         self._name = f"item.{prompt.item}"
-        self.view = ItemView(prompt, _pretend_upload)
+        self.view = ItemView(prompt, _pretend_upload, locale=locale)
         self.view.changed.connect(lambda: self.view.show_review(None))
         self._check = button(_("Check answer"), f"{self._name}.check", on_click=self.check)
         text = ngettext("Show {n} hint", "Show {n} hints", len(item.hints)).format(n=len(item.hints))
@@ -38,7 +40,7 @@ class ItemPreview(QWidget):
     def _show_hints(self) -> None:
         self._check.setFocus()
         self._show.hide()
-        walkthrough = Walkthrough(self._item, None)
+        walkthrough = Walkthrough(self._item, None, self._locale)
         while walkthrough.has_next:
             walkthrough.show_next()
         for hint in walkthrough.shown:

@@ -9,10 +9,12 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.items import ItemReview, option_text
 from lms_desktop.assessment.prompts import ItemPrompt, Response, ResponseFile
+from lms_desktop.assessment.readings import localise_key
 from lms_desktop.assessment.text import item_plain_text, literal_text
 from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.client.grading.points import describe_credit
 from lms_desktop.i18n import _
+from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.views.quizzes.items.answer_widget import FileHandlers, captioned
 from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
@@ -35,6 +37,7 @@ class ItemView(QWidget):
         attach: Stores a file for a file upload question. A `ClientError` is shown in the widget.
         open_file: Opens an uploaded file.
         name: The start of its widgets' object names, if the question's index is not unique in the window.
+        locale: The course's, which decides how numbers are read.
     """
 
     changed = Signal()
@@ -46,11 +49,12 @@ class ItemView(QWidget):
         open_file: Callable[[ResponseFile], object] | None = None,
         *,
         name: str = "",
+        locale: Locale = NO_LOCALE,
     ) -> None:
         super().__init__()
         self.prompt = prompt
         name = name or f"item.{prompt.item}"
-        self.answer = TYPE_WIDGETS[prompt.kind].answer(prompt, FileHandlers(attach, open_file), name)
+        self.answer = TYPE_WIDGETS[prompt.kind].answer(prompt, FileHandlers(attach, open_file), name, locale)
         self.answer.changed.connect(self.changed)
         self._review = vbox()
         source = []
@@ -117,5 +121,6 @@ class ItemView(QWidget):
                 part = item_plain_text(field.label) or _("Blank {number}").format(number=index + 1)
                 caption = _("Correct answer ({part})").format(part=part)
             options = [option_text(field, option) for option in solution.chosen(len(field.options), index)]
-            text += captioned(caption, "\n\n".join(options) or literal_text(value))
+            written = localise_key(value, field, self.answer.number_locale)
+            text += captioned(caption, "\n\n".join(options) or literal_text(written))
         return text

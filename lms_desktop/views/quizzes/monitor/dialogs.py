@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Sequence
 
-from PySide6.QtWidgets import QSpinBox, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.quiz import MAX_MINUTES
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
@@ -19,6 +19,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.common import Banner, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 MAX_NAMES = 40
 REOPENED_MINUTES = 10
@@ -56,7 +57,7 @@ class AddTimeDialog(StudentActionDialog):
         super().__init__(
             page, "add_time", _("Add time"), _("This applies to the current attempt only."), students
         )
-        minutes = named(QSpinBox(minimum=1, maximum=MAX_MINUTES, value=5), "add_time.minutes", _("Minutes"))
+        minutes = named(SpinBox(minimum=1, maximum=MAX_MINUTES, value=5), "add_time.minutes", _("Minutes"))
         minutes.selectAll()
         self.add(form_field(_("Minutes"), minutes))
         self.on_submit = lambda: send(page, add_time(page.session, quiz, self.students, minutes.value()))
@@ -70,7 +71,7 @@ class ExtraTimeDialog(StudentActionDialog):
         text = _("This extends every time limit in this course, including attempts in progress.")
         super().__init__(page, "extra_time", _("Set extra time"), text, students)
         percent = named(
-            QSpinBox(maximum=MAX_EXTRA_PERCENT, singleStep=5), "extra_time.percent", _("Extra time (%)")
+            SpinBox(maximum=MAX_EXTRA_PERCENT, singleStep=5), "extra_time.percent", _("Extra time (%)")
         )
         percent.setValue(current)
         percent.selectAll()
@@ -94,7 +95,7 @@ class ReopenDialog(StudentActionDialog):
         )
         super().__init__(page, "reopen", _("Reopen attempts"), text, students)
         title = _("Time limit in minutes (0 for none)")
-        minutes = named(QSpinBox(maximum=MAX_MINUTES), "reopen.minutes", title)
+        minutes = named(SpinBox(maximum=MAX_MINUTES), "reopen.minutes", title)
         minutes.setValue(min(quiz.settings.minutes, REOPENED_MINUTES))
         minutes.selectAll()
         self.add(form_field(title, minutes, _("The timer starts when the student continues.")))

@@ -2,16 +2,19 @@
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QBoxLayout, QWidget
 
 from lms_desktop.assessment.attempt_scores import MAX_COMMENT_LENGTH, ResponseMark, ScoredResponse
 from lms_desktop.assessment.items import QuizItem, option_letter, option_text
 from lms_desktop.assessment.prompts import ItemPrompt
+from lms_desktop.assessment.readings import localise_key
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.views.quizzes.items.answer_widget import captioned
 from lms_desktop.views.quizzes.monitor.bubbles import name_field
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, vbox
@@ -89,13 +92,14 @@ class MarkEditor(QWidget):
         except InvalidInputError as error:
             problem = f"{error.message} {error.hint}"
         self._error.set_message(problem, "danger")
-        if (mark := ResponseMark(points, self._comment.text())) != self._saved:
+        mark = replace(self._saved, points=points, comment=self._comment.text())
+        if mark != self._saved:
             self._saved = mark
             self._save(mark)
         return not problem
 
 
-def describe_key(item: QuizItem, prompt: ItemPrompt) -> str:
+def describe_key(item: QuizItem, prompt: ItemPrompt, locale: Locale) -> str:
     """Return Markdown with everything that earns credit, by its letter in `prompt`, and any notes."""
     fields = prompt.fields
     text = ""
@@ -110,7 +114,9 @@ def describe_key(item: QuizItem, prompt: ItemPrompt) -> str:
             for position, (option, _text) in enumerate(field.displayed_options)
             if option in correct
         ]
-        text += captioned(caption, "\n\n".join(options) or literal_text(accepted))
+        text += captioned(
+            caption, "\n\n".join(options) or literal_text(localise_key(accepted, field, locale))
+        )
     if notes := getattr(item.body, "grading_notes", ""):
         text += captioned(_("Notes for graders"), notes)
     return text

@@ -255,6 +255,7 @@ class ItemAnalysisTab(QWidget):
             row.item,
             f"quiz-key/{page.assignment_id}/{row.index}",
             save,
+            locale=self._results.quiz.locale,
         )
         editor.add_pinned(also_bank)
         also_bank.setVisible(source is not None)

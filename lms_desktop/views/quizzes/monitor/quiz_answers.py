@@ -11,6 +11,7 @@ from shiboken6 import isValid
 
 from lms_desktop.assessment.attempt_scores import ResponseMark, ScoredResponse
 from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.readings import localise_key
 from lms_desktop.assessment.text import literal_text
 from lms_desktop.assessment.types.base import ItemBody
 from lms_desktop.client.audit.rejections import describe_key_warning, describe_reason
@@ -25,6 +26,7 @@ from lms_desktop.client.quizzes.collecting import (
     load_attempt_histories,
 )
 from lms_desktop.i18n import _
+from lms_desktop.locales import Locale
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.quizzes.attempts.review import ResponseCard, numbered
 from lms_desktop.views.quizzes.items.answer_widget import captioned
@@ -276,13 +278,13 @@ class QuizAnswersPane(AnswersPane):
     ) -> QWidget:
         source = attempt.source
         submission = source.version.submission if isinstance(source, AttemptSource) else None
-        card = ResponseCard(self.page, number, scored, submission)
+        card = ResponseCard(self.page, number, scored, submission, results.quiz.locale)
         item = results.key.items[scored.prompt.item]
         if scored.review_reason and not scored.result.is_withdrawn:
             notice = _("Needs review. {reason}").format(reason=scored.review_reason)
             is_unmarked = scored.result.review.credit is None
             card.view.show_review(scored.result.review, verdict=Verdict(notice) if is_unmarked else None)
-            if accepted := _describe_accepted(item.body):
+            if accepted := _describe_accepted(item.body, results.quiz.locale):
                 card.body.addWidget(ItemText(f"grading.key.{number}", accepted, ()))
         if notes := getattr(item.body, "grading_notes", ""):
             card.body.addWidget(
@@ -301,7 +303,7 @@ class QuizAnswersPane(AnswersPane):
             )
 
 
-def _describe_accepted(body: ItemBody) -> str:
+def _describe_accepted(body: ItemBody, locale: Locale) -> str:
     """Return Markdown with the tolerances, alternatives and penalties that the correct answer leaves out."""
     solution = body.solution()
     text = ""
@@ -309,7 +311,8 @@ def _describe_accepted(body: ItemBody) -> str:
         if accepted == solution[index]:
             continue
         caption = _("Accepted") if len(solution) == 1 else _("Accepted (Blank {number})")
-        text += captioned(caption.format(number=index + 1), literal_text(accepted))
+        written = localise_key(accepted, body.fields()[index], locale)
+        text += captioned(caption.format(number=index + 1), literal_text(written))
     return text
 
 

@@ -72,7 +72,7 @@ class ScriptAnswersPane(AnswersPane):
                 on_click=partial(self._correct_reading, question),
             )
             card.body.addLayout(hbox(label(describe_readings(answer), wrap=True), correct, stretch=0))
-        if key := describe_key(item, answer.prompt):
+        if key := describe_key(item, answer.prompt, results.quiz.locale):
             card.body.addWidget(ItemText(f"grading.key.{number}", key, item.images))
         if score := _describe_score(question.scored):
             card.body.addWidget(label(score, "muted", wrap=True))

@@ -87,7 +87,7 @@ class QuizResultTabs:
         totals = await asyncio.to_thread(_totals, results)
         await self._show_counts(results, totals)
         self._show_summary(results, totals)
-        self._show_kept(len(await asyncio.to_thread(results.kept_attempts, results.active_rows)))
+        self._show_kept(await asyncio.to_thread(results.count_outdated))
         self.questions.show_results(results, await asyncio.to_thread(results.analyse))
         self.unscored.set_message(describe_unscored(results), "warning")
         if self.students is not None:
@@ -157,10 +157,12 @@ class QuizResultTabs:
             "If an answer now needs review, the released grade stays until you have graded it. "
             "Points that you entered by hand are kept. Students see the new grades when you release them."
         )
-        changes = await preview_rescoring(self.session, results, results.regraded())
+        regraded = await asyncio.to_thread(results.regraded().with_locale, results.quiz.locale)
+        changes = await preview_rescoring(self.session, results, regraded)
         dialog = GradeChangesDialog(self._page, self._page.context, note)
         dialog.show_changes(changes)
         await dialog.ask()
+        await self._scoring.scorer.accept_rereading(results, regraded)
         await self._scoring.scorer.accept_new_scores(results)
         self._page.refresh()
 

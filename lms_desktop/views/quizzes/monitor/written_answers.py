@@ -96,7 +96,7 @@ class WrittenAnswersPage(CropQueuePage[ResponseMark]):
         clear_layout(self._key)
         text = BLANK_MARKER.sub(lambda blank: f"({blank[1]})", item.text)
         self._key.addWidget(ItemText("written.text", text, item.images))
-        if key := describe_key(item, prompt):
+        if key := describe_key(item, prompt, self.results.quiz.locale):
             self._key.addWidget(ItemText("written.key", key, item.images))
 
     def _show_notes(self, question: ScriptQuestion) -> None:

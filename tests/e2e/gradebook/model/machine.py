@@ -52,6 +52,7 @@ from lms_desktop.client.cohorts import cohorts
 from lms_desktop.client.courses import copy, extensions
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses.audience import assign_to, load_audience
+from lms_desktop.client.courses.course import edit_course, get_course
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule
 from lms_desktop.client.courses.terms import load_terms, save_terms
@@ -60,6 +61,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.gradebook import changes, editing, grade_transfers, settings
 from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
 from lms_desktop.client.grading import grades, rubrics
 from lms_desktop.client.grading.points import format_points
@@ -77,6 +79,7 @@ from lms_desktop.client.records import load_record, load_records
 from lms_desktop.client.report_cards import issuing
 from lms_desktop.client.submissions.submit import wait_for_submission
 from lms_desktop.demo.school import ZONE
+from lms_desktop.locales import get_locale
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, get_assignment
 from lms_desktop.school.deadlines import HOUR, from_local
@@ -135,6 +138,8 @@ TITLES = titles(*ITEMS)
 ASSIGNMENTS = titles("quiz", "essay", "report", "debate")
 ANSWERS = st.sampled_from(["aa", "ab", "ba", "  ", "a?"])
 TYPED = {"a": "1", "b": "2", " ": " ", oracle.REVIEWED: "1 million"}
+READINGS = {"": oracle.READ_AS_ONE, "es_MX": oracle.READ_AS_ONE, "es_ES": oracle.READ_AS_THOUSAND}
+TYPED |= dict.fromkeys(READINGS.values(), "1.000")
 PAPER_KINDS = (SingleChoice.kind(), MultipleChoice.kind())
 PERCENTS = st.sampled_from([90, 0, 33, 100])
 SCHEMES = st.builds(
@@ -406,6 +411,26 @@ class SchoolYear(RuleBasedStateMachine):
             await self._answer(course, student, answers)
             item.work[student].answers[-1] = answers
             await self._score_quiz(course)
+
+    @rule(student=STUDENTS, release=st.booleans())
+    def answer_ambiguously(self, student: str, release: bool = False) -> None:
+        row = self.run(get_course(self.staff, self._course_of(student).id))
+        self.take_quiz(student, "a" + READINGS[row.locale.tag], release)
+
+    @rule(student=STUDENTS, tag=st.sampled_from(["es_ES", "es_MX"]), accepted=st.booleans())
+    @blocking
+    async def change_locale(self, student: str, tag: str, accepted: bool) -> None:
+        """Without an accepted preview, as when the school's locale changes, every score stays."""
+        course, item = self._find(student, "quiz")
+        row = await get_course(self.staff, course.id)
+        rereading = await preview_rereading(self.staff, course.id, get_locale(tag))
+        content = replace(row.content, locale=tag)
+        await edit_course(self.staff, course=course.id, replaces=row.revision, content=content)
+        if accepted:
+            await rereading.apply()
+            for name in course.model.students:
+                item.reread(name, READINGS[tag])
+        await self._rescore_as_previewed(course, rereading.changes if accepted else [])
 
     # Tests on paper
 
@@ -1048,7 +1073,7 @@ class SchoolYear(RuleBasedStateMachine):
     ) -> None:
         attempt = await start_attempt(self.students[student], course.items["quiz"])
         for prompt, answer in zip(attempt.prompts, answers, strict=True):
-            attempt.answer(Response(prompt.item, (TYPED[answer],)))
+            attempt.answer(Response(prompt.item, (TYPED[answer],), locale=attempt.quiz.locale.tag))
         if before_submitting is not None:
             await before_submitting()
         await self.students[student].wait_for_outcome(await attempt.submit(), "")

@@ -15,6 +15,9 @@ from typing import NamedTuple
 REVIEWED = "?"
 """An answer that needs review, to which staff give `REVIEWED_POINTS`."""
 REVIEWED_POINTS = 100
+READ_AS_ONE = "1"
+READ_AS_THOUSAND = "k"
+"""The two readings of the answer 1.000. The first equals "a"."""
 UNCLEAR = "*"
 """A mark on paper that a person must decide."""
 PAPER_KEY = "aa"
@@ -242,6 +245,12 @@ class Item:
                 scores = tuple(map(Score, map(self._quiz_total, work.answers), work.days))
                 work.draft = scores[-1:] if self.latest_counts else scores
 
+    def reread(self, student: str, reading: str) -> None:
+        """Give the second question's ambiguous answers another reading, if that changes their points."""
+        if self.key[1] == "a":
+            readings = str.maketrans(READ_AS_ONE + READ_AS_THOUSAND, 2 * reading)
+            self.work[student].answers = [each.translate(readings) for each in self.work[student].answers]
+
     def _clamp(self, points: Fraction | int) -> int:
         return min(max(0, round_half_up(points)), self.points)
 
@@ -252,6 +261,7 @@ class Item:
         return round_half_up((self.levels[level] + style - PENALTY * has_penalty) * self.factor)
 
     def _quiz_total(self, answers: str) -> int:
+        answers = answers.replace(READ_AS_ONE, "a")
         if self.withdrawn:  # the first question earns full points
             answers = self.key[0] + answers[1:]
         points = sum(compress(QUESTION_POINTS, map(eq, answers, self.key)))

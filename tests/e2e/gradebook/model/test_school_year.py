@@ -74,6 +74,18 @@ def test_an_answer_that_needs_review_counts_once_it_is_marked(state: SchoolYear)
     state.check(everything=True)
 
 
+def test_numbers_are_reread_only_after_a_preview(state: SchoolYear) -> None:
+    state.start(Scheme())
+    state.answer_ambiguously("mia", release=True)
+    state.change_locale("mia", "es_ES", accepted=False)
+    state.answer_ambiguously("yusuf", release=True)
+    state.check(everything=True)
+    for tag in ("es_ES", "es_MX"):
+        state.change_locale("mia", tag, accepted=True)
+        state.release("mia", "quiz")
+        state.check(everything=True)
+
+
 def test_scripts_count_once_they_are_decided_and_are_never_late_or_missing(state: SchoolYear) -> None:
     state.start(Scheme())
     state.mark_absent("yusuf", "test")

@@ -1,11 +1,13 @@
 """Algebraic answers, with the required form and a line that shows how the input was read."""
 
 from collections.abc import Sequence
+from functools import partial
 
 from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QGridLayout, QWidget
 
 from lms_desktop.assessment.algebra.comparison import Domains
+from lms_desktop.assessment.numbers import localise_numbers
 from lms_desktop.assessment.readings import FORM_TITLES, read_input, written_rules
 from lms_desktop.assessment.types.algebraic import Algebraic
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
@@ -15,6 +17,7 @@ from lms_desktop.views.quizzes.items.body_editor import (
     BodyEditor,
     ChoiceInput,
     EditorColumn,
+    NumberKeyInput,
     RowsEditor,
     credit_columns,
 )
@@ -91,7 +94,8 @@ class AlgebraicEditor(BodyEditor):
         self.bind("domains", self._domains)
         if not self.supports(Algebraic(domains=(("x", "positive"),))):
             self._domains.hide()
-        columns = (EditorColumn("text", _("Accepted answer"), TextInput), *credit_columns())
+        expression = partial(NumberKeyInput, locale=self.number_locale)
+        columns = (EditorColumn("text", _("Accepted answer"), expression), *credit_columns())
         self.bind(
             "answers",
             RowsEditor(f"{self.prefix}.answers", columns, WeightedAnswer("", FULL_CREDIT), _("Add answer")),
@@ -107,6 +111,7 @@ class AlgebraicEditor(BodyEditor):
     def on_edit(self, *_args: object) -> None:
         body = self.value()
         self._domains.show_variables(body.names)
-        texts = [answer.text for answer in body.answers] or [""]
-        self._readings.setText("\n".join(read_input(text, body.fields()[0], False).text for text in texts))
+        locale = self.number_locale
+        texts = [localise_numbers(answer.text, locale) for answer in body.answers] or [""]
+        self._readings.setText("\n".join(read_input(text, body.fields()[0], locale).text for text in texts))
         super().on_edit()

@@ -9,6 +9,7 @@ from PySide6.QtCore import QPoint, QSize, Qt
 from PySide6.QtGui import QImage, QMoveEvent, QResizeEvent, QShowEvent, QTextCursor
 from PySide6.QtWidgets import QPushButton, QSpinBox, QWidget
 
+from lms_desktop.assessment.numbers import delocalise_numbers
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.blanks import BLANK_MARKER, Blank, FillInBlanks, blank_marker
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
@@ -23,6 +24,7 @@ from lms_desktop.views.quizzes.items.types.choice import SingleChoiceEditor
 from lms_desktop.views.quizzes.items.types.numeric import NumericEditor, reading_label
 from lms_desktop.views.quizzes.items.types.short_answer import ShortAnswerEditor
 from lms_desktop.views.widgets.common import Card, button, clear_layout, hbox, label, named, vbox, wrap_layout
+from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.theme import FORMULA_HTML
 
 BLANK_EDITORS: dict[type[ShortAnswer | Numeric | SingleChoice], tuple[str, type[BodyEditor]]] = {
@@ -141,8 +143,10 @@ class BlanksEditor(BodyEditor):
         number = len(self._blanks) + 1
         name = f"{self.prefix}.blank.{number}"
         title = _("Blank {number}").format(number=number)
-        editor = BLANK_EDITORS[type(blank.body)][1](name, blank.body, self.question_text, self.supports)
-        weight = named(QSpinBox(maximum=max(100, blank.weight)), f"{name}.weight", _("Weight"))
+        editor = BLANK_EDITORS[type(blank.body)][1](
+            name, blank.body, self.question_text, self.supports, self.number_locale
+        )
+        weight = named(SpinBox(maximum=max(100, blank.weight)), f"{name}.weight", _("Weight"))
         weight.setValue(blank.weight)
         remove = button(_("Remove"), f"{name}.remove", kind="quiet", on_click=lambda: self._remove(number))
         self._cards.addWidget(
@@ -156,7 +160,7 @@ class BlanksEditor(BodyEditor):
         """Insert a blank at the cursor. Selected text becomes its answer."""
         if answer := self.question_text.textCursor().selectedText().strip():
             key: Any = (
-                NumericAnswer(answer)
+                NumericAnswer(delocalise_numbers(answer, self.number_locale))
                 if isinstance(blank.body, Numeric)
                 else WeightedAnswer(answer, FULL_CREDIT)
             )

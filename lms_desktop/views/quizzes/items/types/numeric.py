@@ -1,23 +1,27 @@
 """Numeric answers, with a line that shows how the input was read."""
 
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QLabel, QSizePolicy
 
 from lms_desktop.assessment.numbers import format_number
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
-from lms_desktop.assessment.readings import read_input
+from lms_desktop.assessment.readings import read_input, with_separator_notes
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit, exact_number
 from lms_desktop.i18n import N_, _, decimal_separator
+from lms_desktop.locales import Locale
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, TextInput
 from lms_desktop.views.quizzes.items.body_editor import (
     BodyEditor,
     ChoiceInput,
     CreditInput,
     EditorColumn,
+    NumberKeyInput,
     RowsEditor,
     credit_columns,
 )
@@ -40,7 +44,7 @@ def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
     reading.setObjectName(f"{edit.objectName()}.reading")
 
     def update(is_marked: bool = False) -> None:
-        text, is_unreadable = read_input(edit.value(), owner.prompt.fields[index], owner.decimal_comma)
+        text, is_unreadable = read_input(edit.value(), owner.prompt.fields[index], owner.number_locale)
         if is_unreadable and is_marked:  # by staff, or by a corrected key
             reading.clear()
             edit.setAccessibleDescription("")
@@ -64,10 +68,11 @@ class NumericWidget(ShortAnswerWidget):
 class _AnswerRows(RowsEditor):
     """The tolerance column holds `NumericAnswer.tolerance_text`."""
 
-    def __init__(self, prefix: str, tolerance_title: str) -> None:
+    def __init__(self, prefix: str, tolerance_title: str, locale: Locale) -> None:
+        number = partial(NumberKeyInput, locale=locale)
         columns = (
-            EditorColumn("value", _("Answer"), TextInput, 1),
-            EditorColumn("tolerance", tolerance_title, TextInput, 1),
+            EditorColumn("value", _("Answer"), number, 1),
+            EditorColumn("tolerance", tolerance_title, number, 1),
             *credit_columns(),
         )
         super().__init__(prefix, columns, NumericAnswer(""), _("Add answer"))
@@ -82,10 +87,12 @@ class _AnswerRows(RowsEditor):
 class _UnitRows(RowsEditor):
     """Each row has the spellings of one unit, separated by commas."""
 
-    def __init__(self, prefix: str) -> None:
+    def __init__(self, prefix: str, locale: Locale) -> None:
         columns = (
             EditorColumn("name", _("Accepted spellings, such as m, metres"), TextInput),
-            EditorColumn("multiplier", _("Multiplier (m: 1, cm: 100)"), TextInput, 1),
+            EditorColumn(
+                "multiplier", _("Multiplier (m: 1, cm: 100)"), partial(NumberKeyInput, locale=locale), 1
+            ),
         )
         super().__init__(prefix, columns, NumericUnit(""), _("Add unit"))
 
@@ -93,7 +100,7 @@ class _UnitRows(RowsEditor):
         """Never empty, so that a unit without spellings fails validation."""
         units = []
         for row in super().value():
-            names = [name.strip() for name in row.name.split(",") if name.strip()]
+            names = [name.strip() for name in re.split("[,\N{ARABIC COMMA}]", row.name) if name.strip()]
             units += [NumericUnit(name, row.multiplier) for name in names or [""]]
         return tuple(units) or (NumericUnit(""),)
 
@@ -113,7 +120,7 @@ class NumericEditor(BodyEditor):
         body: Numeric = self.original
         has_relative = self.supports(NumericAnswer("", is_relative=True))
         title = _("Tolerance (0.5 or 1%)") if has_relative else _("Tolerance (±)")
-        self.bind("answers", _AnswerRows(f"{self.prefix}.answers", title))
+        self.bind("answers", _AnswerRows(f"{self.prefix}.answers", title, self.number_locale))
         self._ranges = label("", "small", wrap=True)
         self.layout().addWidget(self._ranges)
 
@@ -123,7 +130,7 @@ class NumericEditor(BodyEditor):
         )
         self._unit_penalty.removeItem(self._unit_penalty.findData(0))
         self._unit_penalty.set_value(body.unit_penalty or FULL_CREDIT)
-        self._units = _UnitRows(f"{self.prefix}.units")
+        self._units = _UnitRows(f"{self.prefix}.units", self.number_locale)
         self._units.set_value(body.units)
         titles = dict(_PERCENT_TITLES)
         if not self.supports(Numeric(percent_is_hundredths=True)):
@@ -181,14 +188,18 @@ class NumericEditor(BodyEditor):
 
     def on_edit(self, *_args: object) -> None:
         body = self.value()
+        locale = self.number_locale
+        separator = locale.decimal if locale.tag else decimal_separator()
         ranges = []
         for answer in body.answers:
             with suppress(InvalidItemError):
                 numbers = (
                     format_number(number, 15) for number in (exact_number(answer.value), answer.margin)
                 )
-                ranges.append(" ± ".join(numbers).replace(".", decimal_separator()))
-        self._ranges.setText(_("Read as {number}").format(number="; ".join(ranges)) if ranges else "")
+                ranges.append(" ± ".join(numbers).replace(".", separator))
+        reading = _("Read as {number}").format(number="; ".join(ranges))
+        typed = ";".join(field.text() for field in self.findChildren(NumberKeyInput))
+        self._ranges.setText(with_separator_notes(reading, typed, locale) if ranges else "")
         self._units.setVisible(bool(body.units))
         self._unit_penalty.parentWidget().setVisible(bool(body.unit_penalty))
         self._figures_penalty.parentWidget().setVisible(body.significant_figures is not None)
