@@ -11,6 +11,7 @@ from pypdfium2 import raw
 
 from lms_desktop.documents.preview.messages import Rect, TextSpan
 from lms_desktop.documents.preview.pdf_annotations import PageTransform
+from lms_desktop.documents.text.complex_scripts import repair_words
 
 MAX_CHARS = 500_000
 
@@ -25,8 +26,9 @@ class TextLayer:
         self._extra_rects: list[Rect] = []
         characters: list[str] = []
         high = 0
-        for index in range(min(raw.FPDFText_CountChars(self._text_page), MAX_CHARS)):
-            code = raw.FPDFText_GetUnicode(self._text_page, index)
+        count = min(raw.FPDFText_CountChars(self._text_page), MAX_CHARS)
+        painted = "".join(chr(raw.FPDFText_GetUnicode(self._text_page, index)) for index in range(count))
+        for index, code in enumerate(map(ord, repair_words(self._text_page, painted))):
             if 0xD800 <= code < 0xDC00:  # high surrogate
                 high = code
                 continue

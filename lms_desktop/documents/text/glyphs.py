@@ -8,6 +8,8 @@ from typing import Any, Final
 
 from pypdfium2 import raw
 
+from lms_desktop.documents.text.complex_scripts import DELETED
+
 WORD_GAP: Final = 0.15
 """The narrowest space between words, as a multiple of the font size."""
 _FORMULA_FONT: Final = re.compile("KaTeX|MathJax|MJX")
@@ -56,6 +58,8 @@ def painted_glyphs(handle: Any, text: str) -> list[Glyph]:
     glyphs: list[Glyph] = []
     is_formula = False
     for match in re.finditer(r"(\s*)(\S)", text.replace("\u200b", " ").rstrip()):
+        if match[2] == DELETED:
+            continue
         index = match.start(2)
         raw.FPDFText_GetCharOrigin(handle, index, x, y)
         raw.FPDFText_GetLooseCharBox(handle, index, box)

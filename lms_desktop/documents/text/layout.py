@@ -16,7 +16,7 @@ CODE_MARK: Final = "\x1e"
 CELL_MARK: Final = "\x1f"
 TIME_MARK: Final = "\x1d"
 OUTPUT_MARK: Final = "\x1c"
-LAYOUT_VERSION: Final = 2
+LAYOUT_VERSION: Final = 3
 """Raise it when the same file gives a different text, so that computers read their courses again."""
 TEXT_ATTACHMENT: Final = "lms-desktop-text.json"
 """The file embedded in an office document's PDF preview that holds the layout text of each page."""

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from pypdfium2 import raw
 
+from lms_desktop.documents.text.complex_scripts import repair_words
 from lms_desktop.documents.text.glyphs import Glyph, font_name
 from lms_desktop.documents.text.layout import MONOSPACE_FONT, Line, join_lines, script, table_row
 from lms_desktop.documents.text.reading_order import read_glyphs
@@ -40,6 +41,7 @@ def read_page_text(text_page: Any) -> str:
     if count <= _MAX_ANALYSED_CHARS:
         if len(text) != count:  # offsets into the text are not character indices
             text = "".join(chr(raw.FPDFText_GetUnicode(handle, index)) for index in range(count))
+        text = repair_words(handle, text)
         text = _format_lines(handle, _split_lines(read_glyphs(text_page, text.replace("\x02", "\ufffe"))))
         text = text.encode("utf-16", "surrogatepass").decode("utf-16", "ignore")
     return text.replace("\ufffe", "-\n")  # PDFium's marker for an end-of-line hyphen
