@@ -321,12 +321,18 @@ def _verdict_by_topic(
             return AnswerStatus.ANSWERED, RelevanceReason.ON_TOPIC
         if coverage >= COVERAGE_THRESHOLD:
             return AnswerStatus.ANSWERED, RelevanceReason.WEAK_MATCH
-    is_distress = analysis.top_intent is Intent.DISTRESS  # never ask to clarify it
-    if logit >= DECLINE_THRESHOLD and not is_distress:
+    if logit >= DECLINE_THRESHOLD and not _is_call_for_help(analysis):  # never ask to clarify one
         if request.confirmed and has_content:
             return AnswerStatus.ANSWERED, RelevanceReason.CONFIRMED
         return AnswerStatus.BORDERLINE, RelevanceReason.UNSURE
     return AnswerStatus.DECLINED, _decline_reason(analysis.top_intent)
+
+
+def _is_call_for_help(analysis: QuestionAnalysis) -> bool:
+    """Harmless questions about pain are split between two intents, so distress must outweigh their sum."""
+    probability = dict(zip(INTENTS, analysis.intent_probs.tolist(), strict=True))
+    harmless = probability[Intent.SUBJECT] + probability[Intent.EXAGGERATION]
+    return analysis.top_intent is Intent.DISTRESS and probability[Intent.DISTRESS] > harmless
 
 
 def _decline_reason(intent: Intent) -> RelevanceReason:
