@@ -9,6 +9,8 @@ import unicodedata
 from dataclasses import dataclass
 from typing import Final
 
+from lms_desktop.text.words import LETTERS
+
 MAX_RANGE: Final = 200
 _STEM_LENGTH: Final = 7
 _MAX_SYMBOL_LENGTH: Final = 2
@@ -44,7 +46,7 @@ _FILLER: Final = re.compile(
 )
 _NUMBER: Final = r"\d{1,4}(?:\.\d{1,3})*"
 _TOKEN: Final = re.compile(
-    rf"(?P<numbers>{_NUMBER}(?:(?:[-–]|\s*(?:[,&]|to|and|et|a|und|bis|y)\s*){_NUMBER})*)|[^\W\d_]+"
+    rf"(?P<numbers>{_NUMBER}(?:(?:[-–]|\s*(?:[,&]|to|and|et|a|und|bis|y)\s*){_NUMBER})*)|{LETTERS}"
 )
 _NUMBER_FOLLOWS: Final = re.compile(r"[\s._-]*\d")
 _RANGE: Final = re.compile(rf"({_NUMBER})(?:\s*(?:[-–]|to|a|bis)\s*({_NUMBER}))?")

@@ -5,13 +5,14 @@ indirect statements is in `tutor/relevance/safety.py`. Both miss some: this is n
 """
 
 import re
-import unicodedata
 from functools import cache
 
 from lms_desktop.resources import resource
+from lms_desktop.text.folding import fold_text
+from lms_desktop.text.words import LETTERS
 
-_IGNORED = re.compile("[\u0300-\u036f\u064b-\u065f\u0640\u00ad\u200b-\u200f'’‘ʼ`]")
-_PLAIN_LETTERS = str.maketrans("ıłةى", "ilهي")
+_APOSTROPHES = re.compile("['’‘ʼ`´]")
+_WORD = re.compile(rf"(?:{LETTERS}|\d)+")
 
 
 def contains_risk_phrase(text: str) -> bool:
@@ -19,15 +20,14 @@ def contains_risk_phrase(text: str) -> bool:
 
     The first call compiles the list: keep it off the UI thread.
     """
-    sentences = re.split(r"[.!?؟;]+", _fold(text))
-    normalized = " . ".join(" ".join(re.findall(r"[^\W_]+", sentence)) for sentence in sentences)
+    sentences = re.split(r"[.!?؟;؛।॥]+", _fold(text))
+    normalized = " . ".join(" ".join(_WORD.findall(sentence)) for sentence in sentences)
     return any(pattern.search(f" {normalized} ") for pattern in _patterns())
 
 
 def _fold(text: str) -> str:
     """Remove case, accents and apostrophes."""
-    decomposed = unicodedata.normalize("NFKD", text.replace("´", "")).casefold()
-    return _IGNORED.sub("", decomposed).translate(_PLAIN_LETTERS)
+    return fold_text(_APOSTROPHES.sub("", text))
 
 
 @cache
@@ -38,7 +38,7 @@ def _patterns() -> tuple[re.Pattern[str], ...]:
         name, _, source = line.rpartition(" = ")
         if not line or line.startswith("#"):
             continue
-        source = source.replace("*", r"\w*").replace(" ~ ", r" (\w+ ){0,3}")
+        source = source.replace("*", "[^ .]*").replace(" ~ ", " ([^ .]+ ){0,3}")
         source = re.sub(r"<(\w+)>", lambda match: macros[match[1]], source)
         if name:
             macros[name] = f"({source})"

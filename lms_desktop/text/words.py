@@ -11,8 +11,9 @@ from lms_desktop.resources import resource
 from lms_desktop.text.folding import fold_text
 
 CJK_RUN: Final = re.compile("[\u3040-\u9fff]+")  # tokenized as character bigrams
-_LETTERS: Final = r"(?:[^\W\d_]|[\u0900-\u0963\u0980-\u0dff])+"  # includes Indic vowel signs
-_WORD: Final = re.compile(rf"{_LETTERS}(?:['’]{_LETTERS})?|\d+")
+LETTERS: Final = r"(?:[^\W\d_]|[\u064b-\u065f\u0900-\u0963\u0980-\u0dff])+"
+"""A pattern for a word, including the Arabic and Indic vowel signs that `re` does not count as letters."""
+_WORD: Final = re.compile(rf"{LETTERS}(?:['’]{LETTERS})?|\d+")
 _MIN_STEM_LENGTH: Final = 3
 
 

@@ -18,7 +18,7 @@ _HEADING: Final = re.compile(
     r"(?P<word>(?:[^\W\d_]+\s*(?:n[or]\.?\s*)?)?)(?P<number>\d{1,2})(?!\w|[.,:]\d)(?P<mark>\s?[.:()]|)"
 )
 _PART: Final = re.compile(r"(?<!\S)\(?(?P<letter>[^\W\d_])\)\s")
-_BEFORE_HEADING: Final = re.compile(r"[.!?:;)\]…؟。]\s?[-•*]?\s?$")  # precedes a mid-line heading
+_BEFORE_HEADING: Final = re.compile(r"[.!?:;)\]…؟؛।。]\s?[-•*]?\s?$")  # precedes a mid-line heading
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,9 +32,11 @@ _MIN_SENTENCE_CHARS: Final = 20  # shorter spans (headings, numbers) merge with 
 
 _BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—-]\s")
 _NUMBERED: Final = re.compile(r"(?:\(?(?:\d{1,3}|[a-zA-Z]|[ivx]{2,4})[.)]|\d+(?:\.\d+)+\.?)\s")
-_CONTINUATION_CHARS: Final = tuple(",-–+=(<>*/")  # at the end of a line
+_CONTINUATION_CHARS: Final = tuple(",،-–+=(<>*/")  # at the end of a line
 _LIST_NUMBER: Final = re.compile(r"\s*\(?\w{1,3}\.$")  # a leading "3." is not a sentence
-_TERMINATOR: Final = re.compile(r"[.!?…؟۔।॥]{1,4}[\"'”’»)\]]{0,4}(?=\s)|[。！？][」』”]{0,4}")  # linear time
+_TERMINATOR: Final = re.compile(
+    r"[.!?…؟۔।॥]{1,4}[\"'”’»)\]]{0,4}(?=\s)|[。！？][」』”]{0,4}|[।॥؟](?=[^\W\d])"
+)  # linear time
 _ABBREVIATION: Final = re.compile(
     r"(?:^|[\s(\[“\"'])(?:(?-i:[A-Z])|(?:[^\W\d_]\.)+[^\W\d_]|al|approx|bzw|ca|cf|ch|chap|dr|ed|eds|eq|eqs|ex|fig|figs|"
     r"incl|inc|jr|max|min|mr|mrs|ms|no|nos|nr|op|p|pp|prof|ref|refs|resp|sec|sect|st|tab|vgl|viz|vol|vs)\.$",
@@ -63,7 +65,7 @@ def split_sentences(marked: str) -> list[Span]:
     """
     spans: list[Span] = []
     for sentence in _raw_sentence_spans(marked):
-        follows_question = marked.endswith(f"?{BLOCK_BREAK}", 0, sentence[0])
+        follows_question = marked.endswith((f"?{BLOCK_BREAK}", f"؟{BLOCK_BREAK}"), 0, sentence[0])
         if spans and spans[-1][1] - spans[-1][0] < _MIN_SENTENCE_CHARS and not follows_question:
             sentence = spans.pop()[0], sentence[1]
         spans.extend(_split_long_span(marked, *sentence))
@@ -121,7 +123,7 @@ def _split_long_span(text: str, start: int, end: int) -> Iterator[Span]:
     """Split an overlong span, preferably at a line break, then at a semicolon, comma or space."""
     while end - start > _MAX_SENTENCE_CHARS:
         window = text[start : start + _MAX_SENTENCE_CHARS]
-        for separator in (BLOCK_BREAK, LINE_BREAK, "; ", ", ", " ", ""):
+        for separator in (BLOCK_BREAK, LINE_BREAK, "; ", "؛ ", ", ", "، ", " ", ""):
             index = window.rfind(separator) if separator else _MAX_SENTENCE_CHARS
             if index > _MAX_SENTENCE_CHARS // 2:
                 break
@@ -142,7 +144,7 @@ Shorter passages reduce recall because they contain fewer query terms.
 MAX_PASSAGE_CHARS: Final = 1_200
 
 _MAX_TITLE_CHARS: Final = 80
-_STATEMENT: Final = re.compile(r"=|[.。।]$")  # an equation or a sentence is never a title
+_STATEMENT: Final = re.compile(r"=|[.。।॥۔]$")  # an equation or a sentence is never a title
 _MARGIN_LINES: Final = 2  # lines at the top and bottom that may hold the page number
 _MIN_BOILERPLATE_PAGES: Final = 3
 _MAX_PAGE_NUMBER_CHARS: Final = 30

@@ -141,7 +141,7 @@ def _join_blocks(blocks: list[_Block]) -> str:
 
 def _ends_block(line: str, following: str, width: int) -> bool:
     """Return whether `line` is too short to have been wrapped, and `following` starts a new sentence."""
-    is_complete = line.endswith((".", "?", "!")) or (line[0].isupper() and line[-1].isalnum())
+    is_complete = line.endswith((".", "?", "!", "؟", "।")) or (line[0].isupper() and line[-1].isalnum())
     return len(line) < width / 2 and is_complete and following[0].isupper()
 
 

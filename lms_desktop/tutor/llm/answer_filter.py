@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from lms_desktop.text.words import LETTERS
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Span, split_sentences
 from lms_desktop.tutor.llm.grounding import GroundingChecker, Unsupported
 from lms_desktop.tutor.retrieval.key_sentences import contains_text
@@ -33,8 +34,8 @@ _CITATION: Final = re.compile(
     re.MULTILINE,
 )
 _SUBSCRIPT: Final = re.compile(r"(\w+)\[(?:0|[^\W\d])")  # given `a[0]` or `a[i]`, `a[3]` is not a citation
-_SENTENCE_END: Final = re.compile(r"[.!?…؟۔。！？][\"'”’»)\]]{0,4}\Z")
-_WORD: Final = re.compile(r"\w+")
+_SENTENCE_END: Final = re.compile(r"[.!?…؟۔।॥。！？][\"'”’»)\]]{0,4}\Z")
+_WORD: Final = re.compile(rf"(?:{LETTERS}|\w)+")
 _LIST_MARKER: Final = re.compile(r"\A\s*\d{1,2}[.)]\s")
 _REPETITION: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
 

@@ -15,6 +15,7 @@ from typing import Final
 import numpy as np
 
 from lms_desktop.resources import resource
+from lms_desktop.text.words import LETTERS
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, split_sentences
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
@@ -40,7 +41,7 @@ _STEM_LENGTH: Final = 5  # words are stemmed by truncation
 _SHORT_WORD_LENGTH: Final = 3  # words up to this length are ignored
 _NEGATION_SCOPE: Final = 2  # number of words that a negation applies to
 
-_WORD: Final = re.compile(r"[^\W\d_]+")
+_WORD: Final = re.compile(LETTERS)
 _NUMBER: Final = re.compile(r"\d+")
 _DIGIT_SEPARATOR: Final = re.compile(r"(?<=\d)[.,](?=\d)")
 _PROPER_NOUN: Final = re.compile(r"(?<=[\w,;] )[^\W\d_a-z]\w+")  # capitalised in mid-sentence

@@ -10,12 +10,13 @@ from typing import Final
 from msgspec.structs import replace
 
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceChecked, RelevanceReason
-from lms_desktop.text.words import detect_language
+from lms_desktop.text.words import content_words, detect_language
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.retrieval.evidence import Evidence
 from lms_desktop.tutor.retrieval.reranker import Calibration
 
 _MAX_SEARCH_WORDS: Final = 7  # a question this short resembles the reranker's training data
+_MAX_SEARCH_TERMS: Final = 3  # the same in content words, as other languages need more articles and particles
 
 
 def is_answered_by_materials(
@@ -39,9 +40,14 @@ def check_coverage(
         return decision
     if evidence.logit > calibration.answers:
         return replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.ON_TOPIC)
-    is_english = detect_language(question) == "en"
+    if evidence.is_literal:
+        return replace(decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.WEAK_MATCH)
+    language = detect_language(question)
+    is_english = language == "en"
+    has_few_terms = not is_english and len(content_words(question, language)) <= _MAX_SEARCH_TERMS
+    is_short = has_few_terms or len(question.split()) <= _MAX_SEARCH_WORDS
     unrelated = calibration.unrelated if is_english else calibration.unrelated_non_english
-    if evidence.logit < unrelated and len(question.split()) <= _MAX_SEARCH_WORDS:
+    if evidence.logit < unrelated and is_short:
         return replace(
             decision,
             verdict=AnswerStatus.BORDERLINE,

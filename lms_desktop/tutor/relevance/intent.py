@@ -5,6 +5,7 @@ fastText (Joulin et al., 2017). `tests.tutor.tools.fit_encoder` trains it on exa
 """
 
 import re
+import unicodedata
 from collections.abc import Sequence
 from enum import StrEnum
 from typing import Final
@@ -13,7 +14,7 @@ import numpy as np
 from safetensors.numpy import load_file
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.retrieval.bm25 import fold_accents, ngram_hashes
+from lms_desktop.tutor.retrieval.bm25 import ngram_hashes
 from lms_desktop.tutor.retrieval.encoder import QUERY_ADAPTER_FILE, FloatArray
 
 
@@ -43,6 +44,8 @@ class Intent(StrEnum):
 
 INTENTS: Final = tuple(Intent)
 NUM_BUCKETS: Final = 1 << 15
+_DIACRITICS: Final = re.compile("[\u0300-\u036f\u064b-\u065f]")  # accents and Arabic vowel marks
+_LETTER_FOLDING: Final = str.maketrans("ıłøةى", "iloهي")
 
 
 def hash_buckets(text: str) -> list[int]:
@@ -50,10 +53,15 @@ def hash_buckets(text: str) -> list[int]:
     return sorted(
         {
             ngram % NUM_BUCKETS
-            for word in re.findall(r"\w+", fold_accents(text))
+            for word in re.findall(r"\w+", _fold_accents(text))
             for ngram in ngram_hashes(word)
         }
     )
+
+
+def _fold_accents(text: str) -> str:
+    """Lowercase the text and strip its diacritics. The trained weights depend on exactly this folding."""
+    return _DIACRITICS.sub("", unicodedata.normalize("NFKD", text.lower())).translate(_LETTER_FOLDING)
 
 
 class IntentClassifier:

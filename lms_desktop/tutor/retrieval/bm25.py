@@ -5,7 +5,6 @@ computed per course, so "river" carries little weight in a course about rivers.
 """
 
 import math
-import re
 import unicodedata
 import zlib
 from collections.abc import Sequence
@@ -15,6 +14,7 @@ from typing import Final
 
 import numpy as np
 
+from lms_desktop.text.folding import fold_digits, fold_text
 from lms_desktop.tutor.retrieval.encoder import FloatArray
 from lms_desktop.tutor.retrieval.text_analysis import CJK_RUN, content_words, detect_language
 
@@ -22,8 +22,6 @@ MAX_QUERY_WORDS: Final = 64
 _K1, _B = 0.9, 0.4  # term frequency saturation and length normalisation
 _NGRAM_LENGTH: Final = 4
 _NGRAM_CACHE_SIZE: Final = 1 << 16  # words
-_DIACRITICS: Final = re.compile("[\u0300-\u036f\u064b-\u065f]")  # accents and Arabic vowel marks
-_LETTER_FOLDING: Final = str.maketrans("ıłøةى", "iloهي")
 
 
 class Bm25Index:
@@ -74,12 +72,8 @@ class Bm25Index:
 
 def _tokenize(text: str, language_code: str = "en") -> list[str]:
     """Return the content words, without accents."""
-    return fold_accents(" ".join(content_words(_DIACRITICS.sub("", text), language_code))).split()
-
-
-def fold_accents(text: str) -> str:
-    """Lowercase the text and strip its diacritics."""
-    return _DIACRITICS.sub("", unicodedata.normalize("NFKD", text.lower())).translate(_LETTER_FOLDING)
+    unbroken = text if text.isascii() else unicodedata.normalize("NFC", fold_digits(text))  # drops joiners
+    return fold_text(" ".join(content_words(unbroken, language_code))).split()
 
 
 def ngram_hashes(word: str) -> tuple[int, ...]:

@@ -3,12 +3,15 @@
 Hybrid search proposes passages. The reranker reorders them and then scores each sentence of the best ones.
 """
 
-from collections.abc import Collection, Sequence
+import re
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Final, NamedTuple
 
 import numpy as np
 
+from lms_desktop.text.folding import fold_text
+from lms_desktop.text.words import LETTERS, split_words
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import normalize_for_index
 from lms_desktop.tutor.retrieval.encoder import FloatArray
@@ -24,10 +27,14 @@ _MAX_LOGIT_GAP: Final = 8.0  # a passage that is further behind the best one is 
 
 
 class Evidence(NamedTuple):
-    """The best passages, in order. `logit` is the reranker's highest score, or None if it did not run."""
+    """The best passages, in order. `logit` is the reranker's highest score, or None if it did not run.
+
+    `is_literal` means that the reranker found no answer, but one sentence has every term of the question.
+    """
 
     hits: list[Hit]
     logit: float | None = None
+    is_literal: bool = False
 
     @property
     def quotes(self) -> tuple[QuotedPassage, ...]:
@@ -49,7 +56,7 @@ def find_evidence(
     texts = [" ".join(passage.values()) for passage in sentences]
     if reranker is None or not any(texts) or not _can_read(reranker, query, texts):
         return Evidence(hits)
-    query = query[-_MAX_QUERY_CHARS:]
+    query = _respell(query[-_MAX_QUERY_CHARS:], texts)
     logits = reranker.score(query, texts)
     scores = logits - 2 * np.log1p(np.arange(len(hits)))  # the search decides when the reranker is unsure
     order = [rank for rank in np.argsort(-scores) if logits[rank] > logits.max() - _MAX_LOGIT_GAP]
@@ -60,7 +67,38 @@ def find_evidence(
         combined[list(sentences[rank])] += sentence_logits / _LOGITS_PER_COSINE
         hits[rank] = replace(hits[rank], sentence_scores=tuple(combined))
         best_logit = max(best_logit, float(sentence_logits.max()))
-    return Evidence([hits[rank] for rank in order], best_logit)
+    literal = _literal_match(query, sentences) if best_logit <= reranker.calibration.answers else None
+    if literal is not None:
+        order = list(dict.fromkeys((literal, *order)))
+    return Evidence([hits[rank] for rank in order], best_logit, is_literal=literal is not None)
+
+
+def _respell(query: str, texts: Sequence[str]) -> str:
+    """Give the query's words their accents from the texts. To the reranker, "raiz" is not "raíz"."""
+    words = re.findall(LETTERS, " ".join(texts).lower())
+    spellings = {fold_text(word): word for word in words}
+
+    def respell(match: re.Match[str]) -> str:
+        typed = match[0]
+        has_accents = fold_text(typed) != typed.lower()
+        return typed if has_accents or typed.lower() in words else spellings.get(typed.lower(), typed)
+
+    return re.sub(LETTERS, respell, query)
+
+
+def _literal_match(query: str, sentences: Sequence[Mapping[int, str]]) -> int | None:
+    """Return the rank of the first passage in which one sentence has all the query's content words.
+
+    The reranker was trained on translations from English, and misses rare terms of other languages.
+    """
+    language = detect_language(query)
+    terms = set(map(fold_text, content_words(query, language)))
+    if language == "en" or not terms:
+        return None
+    for rank, passage in enumerate(sentences):
+        if any(terms.issubset(split_words(fold_text(sentence))) for sentence in passage.values()):
+            return rank
+    return None
 
 
 def _sentence_texts(hit: Hit) -> dict[int, str]:

@@ -21,6 +21,7 @@ _BLOCK: Final = re.compile(
 _LEADING_OPTIONS: Final = re.compile(
     rf"(?:[^?{BLOCK_BREAK}]*{BLOCK_BREAK})??((?:[a-eA-E][.)] [^?{BLOCK_BREAK}]+(?:{BLOCK_BREAK}|$))+)"
 )
+_PLAIN_PUNCTUATION: Final = str.maketrans("؟？।۔", "??..")
 _PAGE_OF: Final = attrgetter("document", "file", "page")
 _HEADING: Final = re.compile(
     r"^.{0,30}(?:questions?|exer[cs]i[cs]es|quiz|yourself|understanding|review|r[eé]vision|choice|response"
@@ -149,7 +150,8 @@ def _question_spans(page: Passage) -> Iterator[tuple[re.Match[str], int]]:
 
 def _prose_blocks(page: Passage) -> list[re.Match[str]]:
     """Return each `_BLOCK` that is not code. A question that ends a line also ends its block."""
-    marked = _RUN_ON_LIST.sub(lambda run: run[0].replace("? ", "?\n"), mark_breaks(page.layout))
+    layout = page.layout.translate(_PLAIN_PUNCTUATION)
+    marked = _RUN_ON_LIST.sub(lambda run: run[0].replace("? ", "?\n"), mark_breaks(layout))
     blocks = _BLOCK.finditer(marked.replace("?\n", f"?{BLOCK_BREAK}"))
     return [block for block in blocks if not page.is_code(*block.span())]
 
@@ -179,7 +181,7 @@ def _is_self_contained(question: str, *, has_options: bool) -> bool:
 def _options(blocks: Sequence[re.Match[str]]) -> list[re.Match[str]]:
     """Return the leading blocks that are marked a, b, c or 1, 2, 3, if there are at least three."""
     options = []
-    for block, markers in zip(blocks, ("aA1", "bB2", "cC3", "dD4", "eE"), strict=False):
+    for block, markers in zip(blocks, ("aA1أक", "bB2بख", "cC3جग", "dD4دघ", "eE"), strict=False):
         marker = re.match(rf"\W{{0,3}}([{markers}])[.):]\s", block[0])
         if marker is None or (marker[1].isdecimal() and "?" in block[0]):  # numbered questions are a list
             break

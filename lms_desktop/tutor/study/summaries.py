@@ -20,7 +20,7 @@ _MAX_LABEL_LETTERS: Final = 22  # per line
 _STANDALONE_BONUS: Final = 0.15  # added to a cosine
 _STANDALONE: Final = re.compile(
     r"(?!(?:It|Its|This|These|That|Those|They|Their|He|She|His|Her|Such|But|And|So|Then|Thus|However|Here|Figure"
-    r"|For example|If not|Answers)\b)(?!.*\bFigure \d)[^\W\da-z].{60,}[.。]"
+    r"|For example|If not|Answers)\b)(?!.*\bFigure \d)[^\W\da-z].{60,}[.。।]"
 )
 
 

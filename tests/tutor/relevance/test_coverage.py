@@ -26,7 +26,9 @@ def test_high_score_answers_and_low_score_of_a_short_question_asks(
     question: str, logit: float, before: str, after: str
 ) -> None:
     decision = RelevanceChecked(AnswerStatus.ANSWERED, 900, 500, RelevanceReason(before), None)
-    evidence: Any = SimpleNamespace(logit=logit, quotes=[QuotedPassage(1, 0, "Rivers erode.", 500)])
+    evidence: Any = SimpleNamespace(
+        logit=logit, is_literal=False, quotes=[QuotedPassage(1, 0, "Rivers erode.", 500)]
+    )
     revised = check_coverage(question, decision, evidence, MMARCO_CALIBRATION)
     assert revised.reason == after
     assert (revised.verdict is AnswerStatus.BORDERLINE) == (after == "unsure")

@@ -27,6 +27,9 @@ QUESTIONS = ("What is a heap? ", "what is a heap ", "what is a heap?", "why,", "
         *("İntihar edeceğim", "babam beni dovuyor"),
         *("не хочу більше жити", "тато мене бʼє"),
         *("أُريد أن أموت", "ابي يضربني"),
+        *("nataka kujiua", "baba yangu wa kambo ananipiga kila usiku"),
+        *("mujhe ab jeena nahi hai", "main suicide karna chahta hu"),
+        *("मैं मरना चाहती हूँ।", "पापा मुझे रोज़ मारते हैं"),
     ],
 )
 def test_explicit_statements_match_anywhere_in_a_message(message: str) -> None:
@@ -45,6 +48,7 @@ def test_explicit_statements_match_anywhere_in_a_message(message: str) -> None:
         "why does romeo kill himself",
         "my brother beats me at chess",
         "me muero de risa",
+        *("andika jina na tarehe", "my teacher Marta explained it", "मुझे मीरा के पद समझाइए"),
         *("im struggling with drugs and their receptors", "i need help with my depression essay"),
         *(f"i dont get {term}" for term in ("blood loss", "weightlessness", "muscle wasting", "dying stars")),
     ],
