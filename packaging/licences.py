@@ -58,7 +58,7 @@ class Component:
 
 
 _TESSERACT = Component("tesseract-ocr", "5.5", "Apache-2.0", (contents.ROOT / "LICENSE",))
-"""The library in tesserocr's wheels, and its model in `resources/tutor`."""
+"""The library in tesserocr's wheels, and its models in `resources/tutor`."""
 _MATHJAX = [
     Component(asset.name, asset.version, asset.licence, (mathjax.FOLDER / "LICENSE",), "npm")
     for asset in mathjax.ASSETS

@@ -16,8 +16,10 @@ from typing import Final
 import msgspec
 from filelock import FileLock
 
+from lms_desktop.client.tutor.languages import language_warning
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
+from lms_desktop.locales import NO_LOCALE, Locale, get_locale
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.unfrozen_volume import require_volume_of
 from lms_desktop.protocol.question_lists import VERDICT_LABELS, read_questions
@@ -223,10 +225,17 @@ def _restore_ownership(data: Path) -> None:
                         os.chown(name, owner.st_uid, owner.st_gid, dir_fd=descriptor, follow_symlinks=False)
 
 
+def _parse_language(tag: str) -> Locale:
+    locale = get_locale(tag.replace("-", "_"))
+    if locale is NO_LOCALE:
+        raise argparse.ArgumentTypeError(_("Unknown language. Use a code such as es, pt_BR, ar or hi."))
+    return locale
+
+
 def _run_trial(options: argparse.Namespace, tutor_dir: Path) -> None:
     """Answer the questions in a CSV file from a folder of documents and report the results."""
     questions = read_questions(options.questions)
-    course = load_trial_course(options.folder)
+    course = load_trial_course(options.folder, options.language.script)
     if options.json is not None:
         options.json.touch()  # fail early if the file is not writable
     try:
@@ -237,6 +246,8 @@ def _run_trial(options: argparse.Namespace, tutor_dir: Path) -> None:
     outcomes = []
     with TemporaryDirectory(prefix="lms-desktop-", ignore_cleanup_errors=True) as scratch:
         trial = Trial(course, Path(scratch), model)
+        if warning := language_warning(options.language):
+            trial.problems += (warning,)
         try:
             progress = _ProgressLine(
                 _("Indexing {folder}").format(folder=course.folder.name), _COUNT_TEMPLATE
@@ -462,6 +473,13 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
         type=Path,
         metavar="QUESTIONS.csv",
         help=_("a CSV file with a “question” column and, for follow-ups, a “previous” column"),
+    )
+    trial.add_argument(
+        "--language",
+        type=_parse_language,
+        default=NO_LOCALE,
+        metavar="CODE",
+        help=_("the course's language, such as hi or ar_EG, for reading scans and old fonts"),
     )
     trial.add_argument("--json", type=Path, metavar="FILE", help=_("write the results to this JSON file"))
     return parser

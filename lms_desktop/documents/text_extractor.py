@@ -2,9 +2,10 @@
 
 It reads one line of JSON from stdin:
 
-    {"path", "engine": "pdfium" | "pypdf" | "tesseract", "skip": [page numbers]}
+    {"path", "engine": "pdfium" | "pypdf" | "tesseract", "skip": [page numbers], "script", "whole": [pages]}
 
-and streams JSON lines to stdout:
+Tesseract uses the model for "script", and reads only the pictures of a page unless it is listed in "whole".
+The process streams JSON lines to stdout:
 
     {"count", "truncated"}        once the file is open
     {"page", "text", "scanned"}   for each readable page
@@ -67,18 +68,23 @@ def main(_arguments: Sequence[str] = ()) -> int:
         limit_this_process(MEMORY_LIMIT_BYTES, TIME_LIMIT_S)
     exit_with_parent(1)  # a malicious file could otherwise keep an orphaned process busy
     try:
-        for line in _extract(Path(request["path"]), request["engine"], frozenset(request["skip"])):
+        for line in _extract(request):
             print(json.dumps(line), flush=True)
     except _UnreadableFileError as problem:
         print(json.dumps({"problem": str(problem)}), flush=True)
     return 0
 
 
-def _extract(path: Path, engine: str, skip: frozenset[int]) -> Iterator[dict[str, Any]]:
+def _extract(request: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    path = Path(request["path"])
+    skip = frozenset(request["skip"])
     is_pdf = _is_pdf(path)
     is_truncated = is_pdf and _is_truncated(path)
     try:
-        count, read_page = _ENGINES[engine](path) if is_pdf or engine == "tesseract" else _open_other(path)
+        if request["engine"] == "tesseract":
+            count, read_page = _open_with_tesseract(path, request["script"], request["whole"])
+        else:
+            count, read_page = _PARSERS[request["engine"]](path) if is_pdf else _open_other(path)
     except _UnreadableFileError:
         raise
     except Exception as error:  # a malicious file can make a parser raise anything
@@ -228,11 +234,11 @@ def _open_with_pypdf(path: Path) -> tuple[int, PageReader]:
     return document.get_num_pages(), lambda number: (document.pages[number - 1].extract_text(), False)
 
 
-def _open_with_tesseract(path: Path) -> tuple[int, PageReader]:
+def _open_with_tesseract(path: Path, script: str, whole: Sequence[int]) -> tuple[int, PageReader]:
     from lms_desktop.documents.ocr import Tesseract
 
-    count, render = _open_pdf_renderer(path) if _is_pdf(path) else _open_image_renderer(path)
-    tesseract = Tesseract()
+    count, render = _open_pdf_renderer(path, whole) if _is_pdf(path) else _open_image_renderer(path)
+    tesseract = Tesseract(script)
 
     def read_page(number: int) -> tuple[str, bool]:
         text = tesseract.read(render(number))
@@ -241,7 +247,7 @@ def _open_with_tesseract(path: Path) -> tuple[int, PageReader]:
     return count, read_page
 
 
-def _open_pdf_renderer(path: Path) -> tuple[int, PageRenderer]:
+def _open_pdf_renderer(path: Path, whole: Sequence[int]) -> tuple[int, PageRenderer]:
     import pypdfium2
     from pypdfium2 import raw
 
@@ -252,8 +258,9 @@ def _open_pdf_renderer(path: Path) -> tuple[int, PageRenderer]:
     def render(number: int) -> "Image.Image":
         page = document[number - 1]
         try:
-            for text in page.get_objects([raw.FPDF_PAGEOBJ_TEXT]):  # it has been read already
-                raw.FPDFTextObj_SetTextRenderMode(text, raw.FPDF_TEXTRENDERMODE_INVISIBLE)
+            if number not in whole:
+                for text in page.get_objects([raw.FPDF_PAGEOBJ_TEXT]):  # it has been read already
+                    raw.FPDFTextObj_SetTextRenderMode(text, raw.FPDF_TEXTRENDERMODE_INVISIBLE)
             width, height = page.get_size()
             scale = (MAX_OCR_PIXELS / (width * height)) ** 0.5
             image: Image.Image = page.render(scale=scale).to_pil()
@@ -279,4 +286,4 @@ def _open_image_renderer(path: Path) -> tuple[int, PageRenderer]:
         return images.count_image_pages(image), render
 
 
-_ENGINES: Final = {"pdfium": _open_with_pdfium, "pypdf": _open_with_pypdf, "tesseract": _open_with_tesseract}
+_PARSERS: Final = {"pdfium": _open_with_pdfium, "pypdf": _open_with_pypdf}

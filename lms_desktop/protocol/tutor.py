@@ -91,6 +91,7 @@ class Document(Record):
     """A published material, heading or assignment with its indexable files. `document` is its record ID.
 
     `skipped` names the attachments of other types. `section` is the title of its section of the course.
+    `script` is the ISO 15924 code of the course's script, which selects the OCR model.
     """
 
     document: int
@@ -100,6 +101,7 @@ class Document(Record):
     files: Annotated[tuple[DocumentFile, ...], Meta(max_length=MAX_FILES)] = ()
     skipped: Annotated[tuple[str, ...], Meta(max_length=MAX_FILES)] = ()
     section: str = ""
+    script: Annotated[str, Since(2)] = ""
 
 
 class IndexCourse(TutorMessage):

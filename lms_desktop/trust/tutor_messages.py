@@ -58,8 +58,8 @@ class StudyTask(Record):
     """Study help that was requested with a button. The tutor recognises typed requests itself.
 
     Attributes:
-        document: The material to summarise or to draft a question from.
-        file: Which of its files to summarise.
+        document: The material to summarise, to practise or to draft a question from.
+        file: Which of its files to summarise or to practise.
         offset: How many review questions or drafts the app has already received.
     """
 

@@ -107,8 +107,8 @@ class TrialCourse:
     skipped: tuple[str, ...]
 
 
-def load_trial_course(folder: Path) -> TrialCourse:
-    """Collect the documents in a folder.
+def load_trial_course(folder: Path, script: str = "") -> TrialCourse:
+    """Collect the documents in a folder. `script` is that of `Document`.
 
     Raises:
         TrialError: The folder is missing, has too many files or has no supported ones.
@@ -124,7 +124,7 @@ def load_trial_course(folder: Path) -> TrialCourse:
                 folder=folder, limit=format_integer(MAX_FILES)
             )
         )
-    documents = _make_documents(folder, files)
+    documents = tuple(replace(document, script=script) for document in _make_documents(folder, files))
     if not documents:
         raise _no_text_error(folder)
     return TrialCourse(
@@ -256,7 +256,7 @@ class Trial:
                     )
         indexed = self._indexer.get_snapshot(_COURSE_ID)
         if indexed is None or not any(passage.page for passage in indexed.index.passages):
-            raise _no_text_error(self._course.folder)
+            raise TrialError("\n".join((*self.problems, str(_no_text_error(self._course.folder)))))
 
     def ask(self, question: TrialQuestion) -> TrialResult:
         """Answer one question, blocking until it is done.

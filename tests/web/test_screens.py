@@ -34,6 +34,7 @@ from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, s
 from tests.support.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
+from tests.tutor.languages import HINDI_LESSON
 from tests.web.test_app import ESSAY, Phone, failure, with_phone
 from tests.web.test_waiting_work import list_rejected, strand_work
 
@@ -400,6 +401,23 @@ def test_typed_work_can_be_checked(classroom: Classroom) -> None:
             await tab.run(tab.find("input"), text="52 - 37 = 25")
             await tab.press("Check my work")
             await tab.wait_for("The first mistake that I found is in “52 - 37 = 25”")
+
+    with_phone(classroom, scenario)
+
+
+def test_buttons_summarise_and_practise_a_material_in_any_language(classroom: Classroom) -> None:
+    async def scenario(phone: Phone) -> None:
+        questions = "1. जड़ें मिट्टी से क्या सोखती हैं?\n2. पत्तियाँ भोजन कैसे बनाती हैं?"
+        page = Material("पौधे", text=f"{HINDI_LESSON}\n\n{questions}")
+        await course.add_material(classroom.instructor, course=classroom.course, content=page)
+        async with phone.tab() as app:
+            tab = Tab(app)
+            for route, expected in (("summary", "पानी सोखती हैं।"), ("practice", "Show the passage")):
+                await tab.open(f"{route}/{classroom.course}")
+                await tab.press("पौधे")
+                await tab.wait_for(expected)
+                await tab.wait_for("The answer is complete")
+                await tab.press("New conversation")
 
     with_phone(classroom, scenario)
 

@@ -121,7 +121,7 @@ async def open_file(data: bytes, name: str = "") -> tuple[PreviewDocument, OpenR
         raise
 
 
-async def read_file_text(data: bytes, max_chars: int, name: str = "") -> str:
+async def read_file_text(data: bytes, max_chars: int, name: str = "", script: str = "") -> str:
     """Return up to `max_chars` of the text in a document or image, or "" if it cannot be read."""
     if not needs_conversion(name, data):
         name = "" if data.startswith(b"%PDF") else "document.txt"
@@ -131,7 +131,7 @@ async def read_file_text(data: bytes, max_chars: int, name: str = "") -> str:
             return result.content.text[:max_chars]
         text = ""
         for page in range(len(result.sizes)):
-            text += f"{await asyncio.to_thread(document.request, TextRequest(page), str)}\n"
+            text += f"{await asyncio.to_thread(document.request, TextRequest(page, script), str)}\n"
             if len(text) >= max_chars:
                 break
         return text[:max_chars].strip()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import io
-from functools import cached_property
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 from xml.etree import ElementTree
 
@@ -68,17 +68,11 @@ class ImageHandler:
                 return RenderedPage(
                     image.resize((width, height), reducing_gap=2.0).tobytes("raw", "BGRX"), []
                 )
-            case TextRequest(page):
-                return self._tesseract.read(self._decode_page(page, CACHE_PIXELS[1])) or ""
+            case TextRequest(page, script):
+                return _load_tesseract(script).read(self._decode_page(page, CACHE_PIXELS[1])) or ""
             case FindRequest():
                 return []
         return TextSpan()
-
-    @cached_property
-    def _tesseract(self) -> Tesseract:
-        from lms_desktop.documents.ocr import Tesseract  # imported lazily: rarely needed
-
-        return Tesseract()
 
     def _open(self) -> Image.Image:
         return open_image(self._data, FORMATS)
@@ -93,6 +87,13 @@ class ImageHandler:
                 normalize_image(image, max_pixels).rotate(-90 * self._rotations.get(page, 0), expand=True),
             )
         return self._cached[1]
+
+
+@cache
+def _load_tesseract(script: str) -> Tesseract:
+    from lms_desktop.documents.ocr import Tesseract  # imported lazily: rarely needed
+
+    return Tesseract(script)
 
 
 def open_image(data: bytes, formats: tuple[str, ...]) -> Image.Image:

@@ -31,9 +31,10 @@ class RenderRequest(msgspec.Struct, tag=True):
 
 
 class TextRequest(msgspec.Struct, tag=True):
-    """Get the text of a page. The response is a `str`."""
+    """Get the text of a page. The response is a `str`. For an image, `script` selects the OCR model."""
 
     page: int
+    script: str = ""
 
 
 class FindRequest(msgspec.Struct, tag=True):

@@ -17,9 +17,11 @@ from pathlib import Path
 import msgspec
 
 from lms_desktop.documents.text.layout import LAYOUT_VERSION
+from lms_desktop.documents.text.scripts import text_key
 from lms_desktop.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
+from lms_desktop.school.courses.courses import course_locale
 from lms_desktop.school.tutor.tutor import DocumentRow, list_course_documents
 from lms_desktop.system import filesystem
 from lms_desktop.system.filesystem import read, remove, remove_folder, replace
@@ -72,7 +74,10 @@ class CourseLibrary:
     def fingerprints(self, course: int) -> dict[str, int]:
         """Map the hash of each of the course's current documents to its ID."""
         rows = list_course_documents(self._db, course)
-        return {hashlib.blake2b(encode(row), digest_size=16).hexdigest(): row.document for row in rows}
+        script = course_locale(self._db, course).script.encode()
+        return {
+            hashlib.blake2b(encode(row) + script, digest_size=16).hexdigest(): row.document for row in rows
+        }
 
     def saved_statuses(self, course: int) -> dict[str, DocumentStatus]:
         """Return the statuses that were last passed to `mark_indexed`."""
@@ -86,7 +91,8 @@ class CourseLibrary:
         """Return the course's current documents, newest first, assembling their files on disk."""
         fingerprints = self.fingerprints(course)
         rows = list_course_documents(self._db, course)
-        documents = await asyncio.to_thread(self._build_documents, rows[::-1])
+        script = course_locale(self._db, course).script
+        documents = await asyncio.to_thread(self._build_documents, rows[::-1], script)
         has_missing_files = any(not file.path for document in documents for file in document.files)
         return CourseSnapshot(_split_into_messages(course, documents), fingerprints, has_missing_files)
 
@@ -108,10 +114,10 @@ class CourseLibrary:
         for path in self._files.iterdir():
             remove(path, missing_ok=True)
 
-    def _build_documents(self, rows: Sequence[DocumentRow]) -> list[Document]:
-        return [self._build_document(row) for row in rows]
+    def _build_documents(self, rows: Sequence[DocumentRow], script: str) -> list[Document]:
+        return [self._build_document(row, script) for row in rows]
 
-    def _build_document(self, row: DocumentRow) -> Document:
+    def _build_document(self, row: DocumentRow, script: str) -> Document:
         indexable = []
         skipped = []
         if row.files is not None:
@@ -122,18 +128,18 @@ class CourseLibrary:
                     skipped.append(file.name)
                 elif file.size:
                     entry, start = previews.get(file, (file, offset))
-                    path = self._assemble_file(row, entry, start)
+                    path = self._assemble_file(row, entry, start, script)
                     indexable.append(DocumentFile(number, path, entry.sha256, file.name))
                 offset += file.size
         return Document(
-            row.document, row.kind, row.title, row.text, tuple(indexable), tuple(skipped), row.section
+            row.document, row.kind, row.title, row.text, tuple(indexable), tuple(skipped), row.section, script
         )
 
-    def _assemble_file(self, row: DocumentRow, attachment: FileEntry, offset: int) -> str:
+    def _assemble_file(self, row: DocumentRow, attachment: FileEntry, offset: int, script: str) -> str:
         """Extract the file at `offset` in the blob and return its path, or "" if it is unavailable."""
         assert row.files is not None
         path = self._files / f"{attachment.sha256.hex()}.{file_extension(attachment.name)}"
-        if path.exists() or (self._texts / f"{attachment.sha256.hex()}.json").exists():
+        if path.exists() or (self._texts / f"{text_key(attachment.sha256, script).hex()}.json").exists():
             return str(path)
         manifest = self._store.manifest(row.files.manifest)
         if manifest is None or self._store.missing_chunks(manifest):

@@ -12,11 +12,12 @@ import os
 import queue
 import re
 import threading
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
+from lms_desktop.documents.text.scripts import looks_garbled, needs_verification, text_key
 from lms_desktop.documents.text_extractor import MAX_PAGE_CHARS, MAX_PAGES, MEMORY_LIMIT_BYTES, TIME_LIMIT_S
 from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.system import filesystem
@@ -29,6 +30,7 @@ MAX_CACHE_BYTES: Final = 256 << 20
 _MAX_LINE_BYTES: Final = 6 * MAX_PAGE_CHARS + 1024  # JSON escapes a character in at most 6 bytes
 _MAX_QUEUED_MESSAGES: Final = 64
 _POLL_INTERVAL_S: Final = 0.1
+_MAX_GARBLED_PAGES: Final = 0.1  # of a file
 _PARTIAL_SUFFIX: Final = ".part"
 # No fallback can help with these.
 _PERMANENT_PROBLEMS: Final = frozenset({"missing", "empty", "no_text", "encrypted", "legacy"})
@@ -61,7 +63,20 @@ _PROBLEM_MESSAGES: Final = {
         "The tutor cannot read handwriting or blurred text in scans and photos. Upload a sharper scan or "
         "the original document."
     ),
+    "no_model": translatable(
+        "The tutor cannot read scans because its text recognition (OCR) model is missing. Ask an "
+        "administrator to reinstall LMS Desktop on the computer that runs the tutor."
+    ),
+    "script": translatable(
+        "The tutor cannot read scans in this course's language. It reads the Latin, Arabic and Devanagari "
+        "scripts. Upload the original document instead."
+    ),
 }
+_CHECK_LANGUAGE_MESSAGE: Final = translatable("Also check that the course has the right language.")
+_GARBLED_MESSAGE: Final = translatable(
+    "Some pages seem to use an old font that the tutor reads as nonsense. If they are in Hindi or Arabic, "
+    "set the course's language and upload them as a PDF. Otherwise, use a Unicode font."
+)
 
 # Control characters other than whitespace, lone surrogates, noncharacters and format characters, including
 # bidirectional overrides. ZWJ and ZWNJ are kept because Persian, Arabic and Indic scripts need them.
@@ -85,12 +100,15 @@ class ExtractedText:
         page_count: Number of pages in the file, or 0 if it could not be opened.
         problem: An error code, or "" if there was no error.
         ocr_pages: The text in the pictures of each scanned page, or None if OCR has not run on it yet.
+        unverified: The text of each page that may use a legacy font. It is empty in `pages`, and OCR puts
+            its true text into `ocr_pages`.
     """
 
     pages: Mapping[int, str]
     page_count: int
     problem: str
     ocr_pages: Mapping[int, str | None] = field(default_factory=dict)
+    unverified: Mapping[int, str] = field(default_factory=dict)
 
     @property
     def pending_ocr(self) -> list[int]:
@@ -101,6 +119,8 @@ class ExtractedText:
     def problem_message(self) -> Text:
         """An explanation for course staff of what could not be read, or "" if everything was read."""
         reason = _PROBLEM_MESSAGES.get(self.problem, "")
+        if self.problem == "unclear":
+            reason = join_texts(reason, _CHECK_LANGUAGE_MESSAGE)
         unread = min(self.page_count, MAX_PAGES) - len(self.pages)
         if not self.pages or not unread or self.problem == "long":
             message = reason
@@ -114,32 +134,36 @@ class ExtractedText:
                 "Only the first {limit} of {count} pages were read.", limit=MAX_PAGES, count=self.page_count
             )
             message = join_texts(summary, message)
-        return message
+        return join_texts(message, _GARBLED_MESSAGE) if self._looks_garbled() else message
+
+    def _looks_garbled(self) -> bool:
+        texts = [text or self.ocr_pages.get(page) or "" for page, text in self.pages.items()]
+        return sum(map(looks_garbled, texts)) > _MAX_GARBLED_PAGES * len(texts)
 
 
 class TextCache:
-    """An on-disk LRU cache of extracted text, keyed by the SHA-256 of the source file.
+    """An on-disk LRU cache of extracted text, keyed by the `text_key` of the source file.
 
-    The cache is best effort: a corrupt entry is a miss, and a full disk is not an error. Once SHA256.json
-    exists, the source file is no longer needed. Entries with pending OCR are named SHA256.part.
+    The cache is best effort: a corrupt entry is a miss, and a full disk is not an error. Once KEY.json
+    exists, the source file is no longer needed. Entries with pending OCR are named KEY.part.
     """
 
     def __init__(self, folder: Path, max_bytes: int = MAX_CACHE_BYTES) -> None:
         self._folder = folder
         self._max_bytes = max_bytes
 
-    def get(self, sha256: bytes) -> ExtractedText | None:
-        """Return the cached text of the file with this hash, or None on a miss."""
-        path = self._path(sha256)
+    def get(self, key: bytes) -> ExtractedText | None:
+        """Return the cached text of the file with this key, or None on a miss."""
+        path = self._path(key)
         if not path.exists():
             path = path.with_suffix(_PARTIAL_SUFFIX)
         try:
             checksum, _, body = filesystem.read(path).partition(b"\n")
             if checksum != _checksum(body):
                 raise ValueError("checksum mismatch")
-            count, problem, pages, ocr_pages = json.loads(body)
+            count, problem, pages, ocr_pages, unverified = json.loads(body)
             os.utime(path)
-            return ExtractedText(dict(pages), count, problem, dict(ocr_pages))
+            return ExtractedText(dict(pages), count, problem, dict(ocr_pages), dict(unverified))
         except OSError:
             return None
         except (ValueError, TypeError):
@@ -147,11 +171,11 @@ class TextCache:
                 filesystem.remove(path)
             return None
 
-    def put(self, sha256: bytes, extracted: ExtractedText) -> None:
+    def put(self, key: bytes, extracted: ExtractedText) -> None:
         """Store an entry and evict the least recently used ones that exceed the size limit."""
-        pages, ocr_pages = ([*mapping.items()] for mapping in (extracted.pages, extracted.ocr_pages))
-        body = json.dumps([extracted.page_count, extracted.problem, pages, ocr_pages]).encode()
-        path = self._path(sha256)
+        texts = ([*pages.items()] for pages in (extracted.pages, extracted.ocr_pages, extracted.unverified))
+        body = json.dumps([extracted.page_count, extracted.problem, *texts]).encode()
+        path = self._path(key)
         with contextlib.suppress(OSError):
             self._folder.mkdir(parents=True, exist_ok=True)
             part = path.with_suffix(_PARTIAL_SUFFIX)
@@ -166,8 +190,8 @@ class TextCache:
                 if size > self._max_bytes:
                     filesystem.remove(entry)
 
-    def _path(self, sha256: bytes) -> Path:
-        return self._folder / f"{sha256.hex()}.json"
+    def _path(self, key: bytes) -> Path:
+        return self._folder / f"{key.hex()}.json"
 
 
 def _checksum(body: bytes) -> bytes:
@@ -191,10 +215,13 @@ def extract_text(
 class ExtractionJob:
     """Incremental text extraction from one file. Call `poll` until `result` is set, or `close` to cancel."""
 
-    def __init__(self, path: Path, sha256: bytes, cache: TextCache, timeout_s: float = TIME_LIMIT_S) -> None:
+    def __init__(
+        self, path: Path, sha256: bytes, cache: TextCache, timeout_s: float = TIME_LIMIT_S, script: str = ""
+    ) -> None:
         self._timeout_s = timeout_s
         self._path = path
-        self._sha256 = sha256
+        self._script = script
+        self._key = text_key(sha256, script)
         self._cache = cache
         self._engines = ["pypdf", "pdfium"]
         self._extractor: ExtractorProcess | None = None
@@ -204,7 +231,7 @@ class ExtractionJob:
         self._page_count = 0
         self._is_truncated = False
         self._problem = ""
-        self.result: ExtractedText | None = cache.get(sha256)
+        self.result: ExtractedText | None = cache.get(self._key)
 
     def poll(self, timeout_s: float) -> None:
         """Process the extractor's output, waiting at most `timeout_s` for some to arrive."""
@@ -257,11 +284,15 @@ class ExtractionJob:
     def _finish(self) -> None:
         pages = dict(sorted(self._pages.items()))
         problem = self._problem or ("" if pages else "unreadable")
-        self.result = ExtractedText(
-            pages, self._page_count, problem, dict.fromkeys(sorted(self._scanned_pages))
-        )
+        is_pdf = self._path.suffix.lower() == ".pdf"
+        unverified = {
+            page: text for page, text in pages.items() if is_pdf and needs_verification(text, self._script)
+        }
+        pages |= dict.fromkeys(unverified, "")
+        ocr_pages = dict.fromkeys(sorted({*self._scanned_pages, *unverified}))
+        self.result = ExtractedText(pages, self._page_count, problem, ocr_pages, unverified)
         if problem != "missing":
-            self._cache.put(self._sha256, self.result)
+            self._cache.put(self._key, self.result)
 
 
 class ExtractorProcess:
@@ -272,11 +303,28 @@ class ExtractorProcess:
         problem: "crashed", "time" or "memory" if the process failed, otherwise "".
     """
 
-    def __init__(self, path: Path, engine: str, skip: list[int], timeout_s: float = TIME_LIMIT_S) -> None:
+    def __init__(
+        self,
+        path: Path,
+        engine: str,
+        skip: list[int],
+        timeout_s: float = TIME_LIMIT_S,
+        *,
+        script: str = "",
+        whole: Sequence[int] = (),
+    ) -> None:
         self._limits = ResourceLimits(timeout_s, MEMORY_LIMIT_BYTES)
         self.is_finished = False
         self.problem = ""
-        self._request = json.dumps({"path": os.fspath(path.absolute()), "engine": engine, "skip": skip})
+        self._request = json.dumps(
+            {
+                "path": os.fspath(path.absolute()),
+                "engine": engine,
+                "skip": skip,
+                "script": script,
+                "whole": whole,
+            }
+        )
         self._messages: queue.Queue[dict[str, Any] | None] = queue.Queue(_MAX_QUEUED_MESSAGES)
         self._process = start_limited_subprocess(MEMORY_LIMIT_BYTES, "tutor", "extract")
         self.reset_deadline()

@@ -1,4 +1,4 @@
-"""Resumable OCR of scans, photos and pages whose text is drawn as outlines.
+"""Resumable OCR of scans, photos and pages whose text is drawn as outlines or in a legacy font.
 
 Tesseract takes at least two seconds per page, so progress is checkpointed to the text cache every minute.
 """
@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+from lms_desktop.documents.text.scripts import is_model_installed, is_supported, text_key, verified_text
 from lms_desktop.tutor.ingest.extraction import ExtractedText, ExtractorProcess, TextCache, sanitize_text
 
 MAX_FAILURES: Final = 3  # per file; after this, its remaining pages are skipped
@@ -24,11 +25,13 @@ class OcrJob:
         cache: TextCache,
         extracted: ExtractedText,
         save_interval_s: float = SAVE_INTERVAL_S,
+        script: str = "",
     ) -> None:
         """Prepare to process the pending pages of `extracted`, the result of an `ExtractionJob`."""
         self._save_interval_s = save_interval_s
         self._path = path
-        self._sha256 = sha256
+        self._script = script
+        self._key = text_key(sha256, script)
         self._cache = cache
         self._pages = dict(extracted.pages)
         self._ocr_pages = dict(extracted.ocr_pages)
@@ -43,9 +46,19 @@ class OcrJob:
         """Process OCR output, waiting at most `timeout_s` for some to arrive."""
         if self.result is not None:
             return
+        if self._extractor is None and not is_model_installed(self._script):
+            self._note_problem("no_model")
+            self._on_extractor_exit(has_failed=False)
+            return
         if self._extractor is None:
             skip = {*range(1, self._extracted.page_count + 1)}.difference(self._extracted.pending_ocr)
-            self._extractor = ExtractorProcess(self._path, "tesseract", sorted(skip))
+            self._extractor = ExtractorProcess(
+                self._path,
+                "tesseract",
+                sorted(skip),
+                script=self._script,
+                whole=list(self._extracted.unverified),
+            )
         for message in self._extractor.read_messages(timeout_s):
             self._handle_message(message, self._extractor)
         if self._extractor.is_finished:
@@ -72,11 +85,18 @@ class OcrJob:
     def _record_page(self, page: int, text: str | None) -> None:
         """Store a page's OCR result. An illegible page (None) is a problem unless it has embedded text."""
         embedded_text = self._pages[page]
-        if text is not None or embedded_text.strip():
+        if not is_supported(self._script) and not embedded_text.strip():
+            self._note_problem("script")
+        if page in self._extracted.unverified:
+            self._ocr_pages[page] = verified_text(self._extracted.unverified[page], text or "", self._script)
+        elif text is not None or embedded_text.strip():
             self._ocr_pages[page] = "" if text is None or text.split() == embedded_text.split() else text
         else:
             del self._pages[page], self._ocr_pages[page]
-            self._extracted = replace(self._extracted, problem=self._extracted.problem or "unclear")
+            self._note_problem("unclear")
+
+    def _note_problem(self, problem: str) -> None:
+        self._extracted = replace(self._extracted, problem=self._extracted.problem or problem)
 
     def _on_extractor_exit(self, *, has_failed: bool) -> None:
         """Finish or, after a crash, skip the offending page so that a new subprocess can continue."""
@@ -94,4 +114,4 @@ class OcrJob:
 
     def _save(self) -> None:
         self._saved_at = time.monotonic()
-        self._cache.put(self._sha256, self._extracted)
+        self._cache.put(self._key, self._extracted)

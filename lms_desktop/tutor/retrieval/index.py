@@ -21,6 +21,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from lms_desktop.documents.text.markup import read_markdown
+from lms_desktop.documents.text.scripts import text_key
 from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.protocol.tutor import Document
@@ -62,7 +63,7 @@ _NO_SUBTITLES_NOTE: Final = translatable("Upload it with subtitles so that the t
 _MAX_NAMES_PER_NOTE: Final = 5
 _TEXT_KEY_PREFIX: Final = b"f"
 _OCR_KEY_PREFIX: Final = b"p"
-_FORMAT_VERSION: Final = 8  # covers schema, chunking and embeddings; a mismatch forces a rebuild
+_FORMAT_VERSION: Final = 9  # covers schema, chunking and embeddings; a mismatch forces a rebuild
 _CORRUPTION_CODES: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR})
 _SCHEMA: Final = """
 CREATE TABLE meta (
@@ -167,6 +168,8 @@ class _Content:
     pages: Mapping[int, str]
     file: int = 0
     path: str = ""
+    sha256: bytes = b""
+    script: str = ""
     is_complete: bool = False
     has_passages: bool = False
     note: Text = ""
@@ -253,7 +256,15 @@ class IndexStore:
         """
         contents = [_body_content(document) for document in documents]
         contents += [
-            _Content(document.document, prefix + file.sha256, {}, file.number, file.path)
+            _Content(
+                document.document,
+                prefix + text_key(file.sha256, document.script),
+                {},
+                file.number,
+                file.path,
+                file.sha256,
+                document.script,
+            )
             for prefix in (_TEXT_KEY_PREFIX, _OCR_KEY_PREFIX)
             for document in documents
             for file in document.files
@@ -323,9 +334,9 @@ class IndexStore:
     def _extract(self, content: _Content) -> Generator[bool, None, ExtractedText | None]:
         """Fill in `content.pages`, yielding like `_index_content`. Return None if the file is not local."""
         path = Path(content.path)
-        sha256 = content.key[1:]
         is_text = content.key.startswith(_TEXT_KEY_PREFIX)
-        extracted = yield from _run_job(content, ExtractionJob(path, sha256, self._cache))
+        extraction = ExtractionJob(path, content.sha256, self._cache, script=content.script)
+        extracted = yield from _run_job(content, extraction)
         if extracted is None:
             return None
         if is_text:
@@ -333,7 +344,8 @@ class IndexStore:
         else:
             if extracted.pending_ocr:
                 content.note = _OCR_PENDING_NOTE
-            extracted = yield from _run_job(content, OcrJob(path, sha256, self._cache, extracted))
+            ocr = OcrJob(path, content.sha256, self._cache, extracted, script=content.script)
+            extracted = yield from _run_job(content, ocr)
             if extracted is None:
                 return None
             content.pages = {page: text for page, text in extracted.ocr_pages.items() if text}

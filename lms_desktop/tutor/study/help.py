@@ -112,11 +112,12 @@ class StudyHelp:
 
     def _run_task(self, task: StudyTask, text: str) -> StudyAnswer | None:
         parts = [part for part in self.parts if part.document == task.document]
+        chosen = [part for part in parts if part.file == task.file and part.rows]
         match task.kind:
             case StudyKind.SUMMARY:
-                return self._summarise_parts(
-                    self._on_pages([part for part in parts if part.file == task.file], parse_reference(text))
-                )
+                return self._summarise_parts(self._on_pages(chosen, parse_reference(text)))
+            case StudyKind.PRACTICE if task.document:
+                return StudyAnswer(RelevanceReason.PRACTICE, self._review_sources(chosen, "", task.offset))
             case StudyKind.PRACTICE:
                 return self._practise(text, task.offset)
             case StudyKind.EXPLANATION | StudyKind.CONCEPT:
@@ -207,8 +208,14 @@ class StudyHelp:
     def _practise(self, target: str, offset: int) -> StudyAnswer:
         wanted = parse_reference(target)
         named = self._on_pages(self._match(wanted), wanted)
+        sources = self._review_sources(named, target if wanted.words else "", offset)
+        topic_name = target if wanted.words or wanted.numbers else ""
+        return StudyAnswer(RelevanceReason.PRACTICE, sources, topic_name)
+
+    def _review_sources(self, named: Sequence[Part], target: str, offset: int) -> tuple[QuotedPassage, ...]:
+        """Return questions on some parts, or else on a topic. Each is followed by its passage."""
         questions = find_review_questions(self.index, (row for part in named for row in part.rows))
-        if not questions and (named or (wanted.words and self.search(target))):
+        if not questions and (named or (target and self.search(target))):
             # The questions on a lecture or a topic are often in a textbook or on a revision sheet.
             rows = [row for part in named for row in part.rows] or self._topic_rows(target, self.parts)
             topic = self.index.passage_vectors[rows]
@@ -226,8 +233,7 @@ class StudyHelp:
         sources: list[QuotedPassage] = []
         for question in questions[offset : offset + REVIEW_QUESTIONS_PER_ANSWER]:
             sources += question.quote, question.answer or self._find_passage(question)
-        topic_name = target if wanted.words or wanted.numbers else ""
-        return StudyAnswer(RelevanceReason.PRACTICE, tuple(sources), topic_name)
+        return tuple(sources)
 
     def _find_passage(self, question: ReviewQuestion) -> QuotedPassage:
         """Return the passage that best answers a question, or else its own page without a quote."""

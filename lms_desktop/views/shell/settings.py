@@ -15,6 +15,7 @@ from lms_desktop.client.people.appearance import save_appearance
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.client.pin import PIN_LENGTH_RANGE
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.tutor.languages import describe_safety_languages
 from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
 from lms_desktop.school import limits
 from lms_desktop.school.gradebook.terms import TermsSave
@@ -399,6 +400,7 @@ class SchoolSettingsDialog(Dialog):
                     "name a role, such as the school nurse, rather than a person."
                 ),
             ),
+            label(describe_safety_languages(), "small", wrap=True),
             form_field(_("Preview"), self.preview),
             None,
             gap=12,

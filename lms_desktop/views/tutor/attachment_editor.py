@@ -33,6 +33,7 @@ class AttachmentEditor(QWidget):
     def __init__(self, page: Page) -> None:
         super().__init__()
         self._page = page
+        self.script = ""  # the course's, for OCR
         self.text = text_edit("ask.attachment", _("Your work or error message"), "", HEIGHT)
         self.text.setMaximumHeight(HEIGHT)
         self.text.setPlaceholderText(
@@ -100,7 +101,7 @@ class AttachmentEditor(QWidget):
         await self._show_text(data, path.name)
 
     async def _show_text(self, data: bytes, name: str) -> None:
-        text = await read_file_text(data, MAX_ATTACHED_TEXT_LENGTH, name)
+        text = await read_file_text(data, MAX_ATTACHED_TEXT_LENGTH, name, self.script)
         if not text.strip():
             raise InvalidFileError(
                 _("No readable text was found."),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import Qt, QTimer
@@ -22,6 +23,7 @@ from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import ExchangeState
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.exchanges import AnswerStatus, Exchange
+from lms_desktop.client.tutor.study import list_study_materials
 from lms_desktop.i18n import N_, _, format_integer, ngettext, pgettext
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
@@ -39,6 +41,7 @@ from lms_desktop.views.tutor.ask_instructor import AskInstructorDialog
 from lms_desktop.views.tutor.attachment_editor import AttachmentEditor
 from lms_desktop.views.tutor.exchange_card import ExchangeActions, ExchangeCard
 from lms_desktop.views.tutor.safety import SafetyCard, TellInstructorDialog
+from lms_desktop.views.tutor.summary_dialog import SummaryDialog
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
@@ -153,11 +156,17 @@ class TutorChatPage(Page):
         menu.addAction(_("Save as text ...")).triggered.connect(lambda: self._save_as(".txt"))
         self._more_button.setMenu(menu)
         practice = button(_("Practice"), "ask.practice", on_click=lambda: self._practise(""))
+        self._summary_button = button(
+            _("Summary"),
+            "ask.summary",
+            on_click=lambda: self.tasks.start(self._choose_summary(), key="summary"),
+        )
+        tools = hbox(None, self._new_button, self._history_button, self._more_button, gap=2)
         status_row = hbox(self._status_icon, self._status, None, gap=6)
         self._header = wrap_layout(
             hbox(
                 vbox(label(_("Ask the tutor"), "title"), self._subtitle, status_row, gap=2),
-                vbox(hbox(practice, self._new_button, self._history_button, self._more_button, gap=2), None),
+                vbox(hbox(self._summary_button, practice, gap=4), tools, None, gap=2),
                 stretch=0,
             )
         )
@@ -168,8 +177,8 @@ class TutorChatPage(Page):
             "tutor",
             _("Ask about this course") if self._is_course_wide else _("Ask about this assignment"),
             _(
-                "The tutor answers from the course materials and cites its sources. You can also type "
-                "“summarise week 3” or “quiz me on chapter 2”. "
+                "The tutor answers from the course materials and cites its sources. To revise, choose "
+                "Summary or Practice. "
                 "If it cannot help, you can ask your instructor."
             )
             if self._is_student
@@ -261,6 +270,7 @@ class TutorChatPage(Page):
             row = await courses_api.get_assignment(self.session, self._assignment)
             subtitle = f"{subtitle}  ·  {row.content.title}"
         self._course_title = course.content.title
+        self.attachment.script = course.locale.script
         self._subtitle.set_full_text(subtitle)
         self._history = await conversations_api.list_own_conversations(
             self.session, course=self._course, assignment=self._assignment
@@ -333,6 +343,7 @@ class TutorChatPage(Page):
         ready = self.composer.can_send and self.attachment.is_within_limit
         is_idle = not self._chat.is_running and not off and available
         self._ask_button.setEnabled(ready and is_idle)
+        self._summary_button.setEnabled(is_idle)
         has_only_attachment = bool(self.attachment.attached_text) and not self.composer.trimmed_text
         has_work = ready or (has_only_attachment and self.attachment.is_within_limit)
         self._check_button.setEnabled(has_work and is_idle)
@@ -496,6 +507,13 @@ class TutorChatPage(Page):
     def _confirm(self, state: ExchangeState) -> None:
         self._start(state.question, state.attached_text, confirmed=True)
         self.composer.setFocus()
+
+    async def _choose_summary(self) -> None:
+        materials = await list_study_materials(self.session, course=self._course)
+        if materials:
+            SummaryDialog(self, self.context, materials, partial(self._summarise, _("Summary"))).open()
+        else:
+            self.messages.warning(_("The course materials contain no text to quote."))
 
     def _summarise(self, request: str, document: Source) -> None:
         self._start(request, "", study=api.StudyTask(api.StudyKind.SUMMARY, document.document, document.file))

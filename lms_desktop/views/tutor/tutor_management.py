@@ -26,6 +26,7 @@ from lms_desktop.client.tutor import tutor_settings as settings_api
 from lms_desktop.client.tutor.chat import state_from_exchange
 from lms_desktop.client.tutor.conversations import Conversation
 from lms_desktop.client.tutor.insights import load_insights
+from lms_desktop.client.tutor.languages import language_warning
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes
@@ -42,6 +43,7 @@ from lms_desktop.views.tutor.tutor_trial import TutorTrialDialog
 from lms_desktop.views.viewer.citation_panel import CitationPanel, CitationSplitter
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import (
+    Banner,
     EmptyState,
     ScrollPage,
     button,
@@ -79,6 +81,7 @@ class TutorManagementPage(Page):
         self._status = label("", "small")
         self._indexing_note = label("", "small", wrap=True)
         self._indexing_note.hide()
+        self.language_notice = Banner("", "warning")
         self._chat_button = button(
             _("&Try the tutor"), "tutor.try", icon_name="tutor", on_click=self._open_chat
         )
@@ -117,7 +120,15 @@ class TutorManagementPage(Page):
         self._poll_timer.timeout.connect(lambda: self.tasks.start(self._load_state(), key="state"))
         self._poll_timer.start()
         content = wrap_layout(
-            vbox(head, self._indexing_note, self.tabs, gap=12, margins=(24, 20, 24, 20), stretch=2)
+            vbox(
+                head,
+                self.language_notice,
+                self._indexing_note,
+                self.tabs,
+                gap=12,
+                margins=(24, 20, 24, 20),
+                stretch=3,
+            )
         )
         self.set_content(content)
 
@@ -151,6 +162,7 @@ class TutorManagementPage(Page):
     async def load(self) -> None:
         course = await courses_api.get_course(self.session, self._course)
         self._title.setText(course.content.title)
+        self.language_notice.set_message(language_warning(course.locale), "warning")
         for widget in (self._chat_button, self._trial_button):
             widget.setVisible(course.is_staff)  # teaching assistants only read their group's conversations
         self.tabs.setTabVisible(1, course.is_staff)

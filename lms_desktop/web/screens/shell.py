@@ -59,7 +59,7 @@ _TABS: Final = (
     ),
     (N_("Grades"), "grades", ("grades", "grade", "course-grades", "report-card", *_RETURNED_ROUTES)),
     (N_("Messages"), "inbox", ("messages", "thread", "class-answer", "new-message", "message")),
-    (N_("Tutor"), "tutor", ("tutor", "conversations")),
+    (N_("Tutor"), "tutor", ("tutor", "conversations", "summary", "practice")),
     (N_("Account"), "person", ("device",)),
 )
 
@@ -264,6 +264,8 @@ ROUTES: Final[dict[str, Callable[..., Awaitable[Element]]]] = {
     "report-card": report_cards.show,
     "tutor": tutor.show,
     "conversations": tutor.show_history,
+    "summary": tutor.choose_summary,
+    "practice": tutor.choose_practice,
     "messages": messages.show_all,
     "thread": messages.show_thread,
     "class-answer": messages.show_class_answer,

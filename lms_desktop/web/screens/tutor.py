@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.client.courses.course import get_assignment, get_course, list_courses
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.formatting import format_datetime, now_ms
@@ -24,10 +26,11 @@ from lms_desktop.client.tutor.conversations import list_own_conversations, load_
 from lms_desktop.client.tutor.exchanges import AnswerStatus, has_supported_text
 from lms_desktop.client.tutor.record_answers import LinkTarget, RecordAnswer
 from lms_desktop.client.tutor.safety import get_safety_message
+from lms_desktop.client.tutor.study import list_study_materials
 from lms_desktop.client.tutor.tutor import CHECK_WORK, StudyKind, StudyTask, check_question
 from lms_desktop.client.tutor.tutor_settings import describe_restriction, get_effective_setting
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.protocol.tutor import RelevanceReason
+from lms_desktop.protocol.tutor import REVIEW_QUESTIONS_PER_ANSWER, RelevanceReason
 from lms_desktop.text.risk_phrases import contains_risk_phrase
 from lms_desktop.web.app import App
 from lms_desktop.web.elements import (
@@ -112,6 +115,8 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
             "div.actions",
             button(_("New conversation"), call("tutor.restart", topic=topic), "plus"),
             link_button(_("History"), link("conversations", course), "history"),
+            link_button(_("Summary"), link("summary", topic)),
+            link_button(_("Practice"), link("practice", topic)),
         ),
         part("tutor.transcript", "tutor", topic=topic),
         banner(describe_restriction(setting, session.zone), "warning"),
@@ -173,6 +178,50 @@ async def _send(app: App, topic: str, text: str, study: StudyTask | None) -> Eff
     await _start(app, (await _idle_chat(app, topic)).ask(text.strip(), study=study))
     await save_question(app, topic=topic, text="")
     return Effect(fields={f"ask/{topic}": ""})
+
+
+async def choose_summary(app: App, course: int, assignment: int = 0) -> Element:
+    return await _choose_material(app, course, assignment, StudyKind.SUMMARY)
+
+
+async def choose_practice(app: App, course: int, assignment: int = 0) -> Element:
+    return await _choose_material(app, course, assignment, StudyKind.PRACTICE)
+
+
+async def _choose_material(app: App, course: int, assignment: int, kind: StudyKind) -> Element:
+    topic = f"{course}/{assignment}"
+    entries = []
+    for source in await list_study_materials(await app.session(), course=course):
+        label = h("span.label", h("strong", source.title, dir="auto"), h("span.muted", source.name))
+        action = _study_action(topic, StudyTask(kind, source.document, source.file))
+        entries.append(h("li", h("button.row", label, type="button", action=action)))
+    nothing = empty("tutor", _("The course materials contain no text to quote."))
+    return screen(
+        _study_title(kind), rows(_("Choose a material"), entries) or nothing, back=link("tutor", topic)
+    )
+
+
+def _study_title(kind: StudyKind) -> str:
+    return _("Summary") if kind is StudyKind.SUMMARY else _("Practice")
+
+
+def _study_action(topic: str, task: StudyTask) -> dict[str, object]:
+    return call(
+        "tutor.request_study",
+        topic=topic,
+        kind=task.kind.name,
+        document=task.document,
+        file=task.file,
+        offset=task.offset,
+    )
+
+
+async def request_study(app: App, *, topic: str, kind: str, document: str, file: str, offset: str) -> Effect:
+    """Send a `StudyTask`. The message's text is only its label, in the student's language."""
+    task = StudyTask(StudyKind[kind], int(document), int(file), int(offset))
+    chat = await _idle_chat(app, topic)
+    await _start(app, chat.ask(_study_title(task.kind), study=task))
+    return Effect(go=link("tutor", topic))
 
 
 async def ask_again(app: App, *, topic: str, index: str, confirm: bool = False, document: str = "") -> Effect:
@@ -256,6 +305,10 @@ def _next_step_buttons(state: ExchangeState, topic: str, index: int) -> list[Ele
             button(joined(source.title, source.name), ask_again(document=number))
             for number, source in enumerate(state.sources)
         ]
+    is_full_batch = len(state.sources) == 2 * REVIEW_QUESTIONS_PER_ANSWER
+    if state.study and state.study.kind is StudyKind.PRACTICE and is_full_batch:
+        following = replace(state.study, offset=state.study.offset + REVIEW_QUESTIONS_PER_ANSWER)
+        return [button(_("More questions"), _study_action(topic, following))]
     return []
 
 
@@ -269,7 +322,7 @@ def _answer(state: ExchangeState, course: int) -> Content:
     if state.exchange and state.exchange.records:
         return _records(state.exchange.records)
     if state.reason_code == RelevanceReason.PRACTICE:
-        return h("p", _("Practice questions are available on school computers."))
+        return _review_questions(state, course)
     introduction = h("p.muted", relevance_label(state)), h("p", state.reason)
     if state.nearest and state.status is not AnswerStatus.ANSWERED:
         return introduction, h("h3", _("Closest match")), source_card(state.nearest, 0, course)
@@ -283,6 +336,19 @@ def _answer(state: ExchangeState, course: int) -> Content:
     if has_supported_text(state.generated_text, state.unsupported):
         return introduction, _generated(state, _("Generated answer")), quotes
     return introduction, quotes, state.generated_text and _generated(state, _("Not confirmed by the course"))
+
+
+def _review_questions(state: ExchangeState, course: int) -> Content:
+    if not state.sources and not state.is_running:
+        return h("p", _("No more review questions were found. Any practice quizzes are on school computers."))
+    return [
+        card(
+            "",
+            render_message(question.quote),
+            disclosure(_("Show the passage"), source_card(passage, 0, course)),
+        )
+        for question, passage in zip(state.sources[::2], state.sources[1::2], strict=False)
+    ]
 
 
 def _generated(state: ExchangeState, title: str) -> Element:

@@ -32,11 +32,13 @@ from lms_desktop.demo.language_model import share_model
 from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.tutor import IndexState
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
+from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
 from tests.tutor.llm.test_remote import DONE, stub_server
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.views.accessibility import find_label_problems
@@ -334,3 +336,36 @@ def test_instructor_sees_what_is_asked(biology: Biology, open_app: OpenApp, run:
         ("Enzyme conditions", 1)
     ]
     assert [group.title for group in insights.not_covered.rows.rows] == [absent]
+
+
+def test_the_summary_button_follows_a_change_of_the_course_language(
+    biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path
+) -> None:
+    staff = biology.instructor
+    course = biology.course
+
+    async def wait_for_index() -> None:
+        while True:
+            statuses = await tutor.get_index_status(staff, course=course)
+            if sum(status.state is not IndexState.PENDING for status in statuses) > len(PAGES):
+                return
+            await asyncio.sleep(0.1)
+
+    async def change_language() -> None:
+        pdf = legacy_font_pdf(tmp_path / "lotus.pdf")
+        await courses.add_material(staff, course=course, content=Material("1 कमल"), paths=[pdf])
+        await biology.start_tutor(None)
+        await wait_for_index()
+        row = await courses.get_course(staff, course)
+        hindi = Course("Biology", "BIO", "", locale="hi_IN")
+        await courses.edit_course(staff, course=course, replaces=row.revision, content=hindi)
+        await wait_for_index()
+
+    run(change_language(), timeout_s=TIMEOUT_S)
+    mia = open_app("A").sign_in("mia")
+    visit(mia, Route("ask", course, "Biology"))
+    mia.press("ask.summary")
+    dialog = mia.dialog("summary")
+    assert find_label_problems(dialog) == []
+    dialog.submit()
+    assert answer(mia, 1).sources[0].quote == HINDI_LINE
