@@ -31,6 +31,7 @@ NAMES = (
     "exam",
     "failover",
     "gateway",
+    "languages",
     "links",
     "llm",
     "llm_memory",
@@ -38,6 +39,7 @@ NAMES = (
     "relevance",
     "rush",
     "safety",
+    "safety_languages",
     "school_year",
     "terms",
     "upgrade",
@@ -50,7 +52,9 @@ def main() -> int:
     parser.add_argument("--quick", action="store_true", help="finish within 50 s (links: two minutes)")
     parser.add_argument("--long", action="store_true", help="run the ten-minute variant (failover)")
     parser.add_argument("--frozen", action="store_true", help="measure a frozen computer (school_year)")
-    parser.add_argument("--folder", type=Path, help="the data to use (answers, attention, checking, paper)")
+    parser.add_argument(
+        "--folder", type=Path, help="the data to use (answers, attention, checking, languages, paper)"
+    )
     parser.add_argument("--against", metavar="COMMIT", help="compare with this commit in alternating runs")
     parser.add_argument(
         "--against-python",

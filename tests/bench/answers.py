@@ -1,7 +1,8 @@
 """The quality of the tutor's quotes on a real course: `python -m tests.bench answers --folder FOLDER`.
 
 The folder has the materials in `course/`, and `questions.csv` with the columns `question`, `previous`, `kind`
-and `expected`, a regular expression. Without `--folder`, a small built-in course is used.
+and `expected`, a regular expression. Without `--folder`, a small built-in course is used. An optional
+`language.txt` has the course's language, such as `hi`.
 
     kind            good                                            partial
     absent          it is not answered                              it is answered with a warning
@@ -56,7 +57,10 @@ def ask(folder: Path) -> list[tuple[dict[str, str], dict[str, Any]]]:
     """Run `tutor try` without a language model, and return each question's row and result."""
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as scratch:
         output, questions = Path(scratch, "results.json"), folder / "questions.csv"
-        arguments = (folder / "course", questions, "--json", output, "--data", scratch)
+        arguments = [str(folder / "course"), str(questions), "--json", str(output), "--data", scratch]
+        language = folder / "language.txt"
+        if language.exists():
+            arguments += ["--language", language.read_text("ascii").strip()]
         subprocess.run([sys.executable, "-m", "lms_desktop", "tutor", "try", *arguments], check=True)
         results = json.loads(output.read_text("utf-8"))["questions"]
     with questions.open(encoding="utf-8-sig", newline="") as file:
