@@ -13,6 +13,7 @@ from types import CodeType
 
 import pytest
 import strings
+from babel.messages.catalog import Catalog, Message
 
 from lms_desktop import i18n
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -80,9 +81,11 @@ DAYS = ("{n} day", "{n} days")
         ("ar", ("A day", "{n} days"), ("يوم",) * 5 + ("{n} يوم",), "has different placeholders"),
     ],
 )
-def test_faulty_translation_is_reported(tag: str, source, translation, expected: str) -> None:
-    message = strings.Message(source, translation)
-    problems = strings.check_message(message, strings.Catalog(locale=tag), {"course": ["curso"]})
+def test_faulty_translation_is_reported(
+    tag: str, source: str | tuple[str, str], translation: str | tuple[str, ...], expected: str
+) -> None:
+    message = Message(source, translation)
+    problems = strings.check_message(message, Catalog(locale=tag), {"course": ["curso"]})
     assert next(problems, "").partition(":")[0] == expected
 
 

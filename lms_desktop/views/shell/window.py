@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Coroutine, Set
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from PySide6.QtCore import QEvent, QSize, QTimer
 from PySide6.QtGui import QCloseEvent, QPaintEvent
@@ -280,7 +280,7 @@ class AppWindow(QWidget):
         if language == self._language or self.session is not None or self.tasks.is_running("attempt"):
             return
         self._language = language
-        apply_language(QApplication.instance(), language)
+        apply_language(cast("QApplication", QApplication.instance()), language)
         self.sign_in_view.retranslate()
         self.set_school_name(self._school)
 
