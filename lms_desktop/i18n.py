@@ -80,6 +80,11 @@ def current_language() -> str:
     return _active.tag
 
 
+def is_right_to_left(language: str = "") -> bool:
+    """Return whether a supported language, by default the active one, is written from right to left."""
+    return (language or _active.tag) == "ar"
+
+
 @cache
 def _load_babel() -> None:
     """Import Babel, which reads `TZ` on import and raises if it names a folder such as "Europe"."""

@@ -27,7 +27,7 @@ from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
 from lms_desktop.client.pin import PinLock, is_pin
 from lms_desktop.i18n import _
-from lms_desktop.locales import get_locale
+from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import (
     MAX_BATCH_COMMANDS,
     AdminRequest,
@@ -47,6 +47,7 @@ from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school import outcomes
 from lms_desktop.school.audit.audit import Checkpoint
+from lms_desktop.school.courses.courses import CourseRow
 from lms_desktop.school.machines.lifecycle import SchoolEdit, Void, get_school
 from lms_desktop.school.people.erasures import get_erasure_stamp
 from lms_desktop.school.people.people import PersonKeysRow, get_person_keys
@@ -148,6 +149,7 @@ class Session:
         self.sort_by_surname = school.sort_by_surname
         self.rules_version = school.rules_version
         self.school_locale = get_locale(school.locale)
+        self.course_locales: dict[int, Locale] = {}
         self.person = person
         self.pinned_device: bytes | None = None
         """The paired device's public key if `link` leads to a gateway, which is not trusted with keys."""
@@ -325,7 +327,13 @@ class Session:
 
     async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
         """Run a query registered in `school.queries` against the local ledger."""
-        return await self.link.query(query, *args, **kwargs)
+        rows = await self.link.query(query, *args, **kwargs)
+        self.course_locales.update((row.course, row.locale) for row in rows if isinstance(row, CourseRow))
+        return rows
+
+    def course_locale(self, course: int | None) -> Locale:
+        """Return a course's locale as last queried, or else the school's. For layout, never for scoring."""
+        return self.course_locales.get(course or 0, self.school_locale)
 
     @property
     def supports_locales(self) -> bool:

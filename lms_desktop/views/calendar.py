@@ -8,7 +8,7 @@ from collections import defaultdict
 from datetime import date, timedelta
 from pathlib import Path
 
-from PySide6.QtCore import QLocale, Qt
+from PySide6.QtCore import QLocale, QRect, Qt
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QSizePolicy, QWidget
 
@@ -37,6 +37,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_save_path
+from lms_desktop.views.widgets.direction import mirrored
 from lms_desktop.views.widgets.due_date_edit import first_day_of_week
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -85,7 +86,7 @@ class CalendarButton(RowButton):
         super().paintEvent(event)
         colour = QColor(course_colour(self._course.course, self._course.content.colour))
         with QPainter(self) as painter:
-            painter.fillRect(2, 4, 3, self.height() - 8, colour)
+            painter.fillRect(mirrored(QRect(2, 4, 3, self.height() - 8), self.rect()), colour)
 
 
 class CalendarPage(Page):

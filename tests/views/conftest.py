@@ -47,6 +47,7 @@ def themed_app(qapp: QApplication) -> Iterator[QApplication]:
     for translator in qapp.findChildren(QTranslator):
         qapp.removeTranslator(translator)
     QLocale.setDefault(locale)
+    qapp.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
     i18n.set_language("en")
     set_cluster_clock_offset(0)
     qapp.clipboard().clear()

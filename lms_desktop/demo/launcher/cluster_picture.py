@@ -176,6 +176,9 @@ class _NodeDiagram(QWidget):
     def paintEvent(self, event: QPaintEvent) -> None:
         painter = QPainter(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        if self.isRightToLeft():
+            painter.translate(self.width(), 0)
+            painter.scale(-1, 1)
         states = list(self._watcher.states.values())
         leader = self._watcher.leader
         for row, state in enumerate(states):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from PySide6.QtCore import QEvent, QObject, QRect, QSignalBlocker, Qt, Signal
-from PySide6.QtGui import QKeyEvent, QKeySequence, QTextCursor
+from PySide6.QtGui import QGuiApplication, QKeyEvent, QKeySequence, QTextCursor
 from PySide6.QtWidgets import QListWidget, QWidget
 
 from lms_desktop.assessment.annotations import MAX_COMMENT_LENGTH, Annotation, AnnotationKind
@@ -13,6 +13,7 @@ from lms_desktop.client.submissions.labels import describe_annotation
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import Card, ElidedLabel, button, hbox, label, named
 from lms_desktop.views.widgets.dialogs import text_edit
+from lms_desktop.views.widgets.direction import BidiDelegate
 
 CARD_WIDTH = 300
 LIST_WIDTH = 260
@@ -28,6 +29,7 @@ class CommentCard(Card):
     def __init__(self, parent: QWidget, *, editable: bool) -> None:
         super().__init__(gap=6, padding=10, role="popover")
         self.setParent(parent)
+        self.setLayoutDirection(QGuiApplication.layoutDirection())  # A document's view is never mirrored.
         self._author = ElidedLabel("", "strong")
         self.text = text_edit("annotation.text", _("Comment"), "", 90)
         self.text.setFixedHeight(90)
@@ -93,6 +95,7 @@ class AnnotationList(QListWidget):
     def __init__(self) -> None:
         super().__init__()
         named(self, "annotations.list", _("Annotations"))
+        self.setItemDelegate(BidiDelegate(self))
         self.setProperty("role", "comments")
         self.setFixedWidth(LIST_WIDTH)
         self.setWordWrap(True)

@@ -334,6 +334,7 @@ class LineLayer(AnnotationLayer):
             box = QRectF(left, area.top(), pin.x() - 1.5 * PIN_RADIUS_PX - left, 2 * (pin.y() - area.top()))
             text = " ".join(annotation.text.split())
             text = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, int(box.width()))
+            painter.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
             painter.drawText(box, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter, text)
 
     def _annotation_at(self, position: QPointF) -> Annotation | None:

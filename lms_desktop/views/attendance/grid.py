@@ -21,6 +21,7 @@ from lms_desktop.client.attendance.register import mark_label
 from lms_desktop.i18n import _
 from lms_desktop.school.attendance.attendance import Mark
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
+from lms_desktop.views.widgets.direction import displayed, logical_margins, mirrored
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tables import ROOT_INDEX, Index
@@ -102,13 +103,14 @@ def _button_rects(cell: QRect) -> dict[Mark, QRect]:
     left = cell.right() - PADDING - len(MARK_TONES) * step
     top = cell.top() + (cell.height() - BUTTON_SIZE) // 2
     return {
-        mark: QRect(left + number * step, top, BUTTON_SIZE, BUTTON_SIZE)
+        mark: mirrored(QRect(left + number * step, top, BUTTON_SIZE, BUTTON_SIZE), cell)
         for number, mark in enumerate(MARK_TONES)
     }
 
 
 def _link_rect(cell: QRect) -> QRect:
-    return QRect(cell.left() + PADDING, cell.top() + (cell.height() - LINK_SIZE) // 2, LINK_SIZE, LINK_SIZE)
+    top = cell.top() + (cell.height() - LINK_SIZE) // 2
+    return mirrored(QRect(cell.left() + PADDING, top, LINK_SIZE, LINK_SIZE), cell)
 
 
 class _RollDelegate(QStyledItemDelegate):
@@ -140,12 +142,12 @@ class _RollDelegate(QStyledItemDelegate):
         painter.setPen(QColor(theme.palette.border))
         painter.drawLine(cell.bottomLeft(), cell.bottomRight())
         if not is_last:
-            painter.setPen(QColor(theme.palette.muted))
-            painter.drawLine(cell.topRight(), cell.bottomRight())
+            edge = QRect(cell.topRight(), cell.bottomRight())
+            painter.fillRect(mirrored(edge, cell), QColor(theme.palette.muted))
 
     def _paint_text(self, painter: QPainter, option: QStyleOptionViewItem, entry: RollEntry) -> None:
-        area = QRect(option.rect).adjusted(2 * PADDING + LINK_SIZE, 4, 0, -4)
-        area.setRight(_button_rects(option.rect)[Mark.PRESENT].left() - BUTTON_GAP)
+        buttons_width = PADDING + len(MARK_TONES) * (BUTTON_SIZE + BUTTON_GAP) + BUTTON_GAP
+        area = option.rect.marginsRemoved(logical_margins(2 * PADDING + LINK_SIZE, 4, buttons_width, 4))
         small = QFont(option.font)
         small.setPointSizeF(small.pointSizeF() * 0.85)
         note_colour = theme.palette.warning if entry.mark is None else theme.palette.muted
@@ -162,7 +164,7 @@ class _RollDelegate(QStyledItemDelegate):
             painter.setFont(font)
             painter.setPen(QColor(colour))
             elided = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, area.width())
-            painter.drawText(area, alignment, elided)
+            painter.drawText(area, alignment, displayed(elided))
 
     def _paint_button(self, painter: QPainter, rect: QRect, letter: str, tone: str) -> None:
         palette = theme.palette

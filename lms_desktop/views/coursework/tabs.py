@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QSizePolicy, QTabWidget, QWidget
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import N_, _
 from lms_desktop.views.widgets.common import LayoutItem, ScrollPage, clear_layout, named, vbox, wrap_layout
+from lms_desktop.views.widgets.direction import logical_margins
 
 
 class Tab(IntEnum):
@@ -71,7 +72,7 @@ class CourseworkTabs(QTabWidget):
     def fill_scrolling(self, tab: Tab, *items: LayoutItem) -> None:
         """Like `fill`, for a column that scrolls."""
         page = ScrollPage(*items, padding=0)
-        page.body.setContentsMargins(0, 16, 8, 0)
+        page.body.setContentsMargins(logical_margins(0, 16, 8, 0))
         self.fill(tab, page)
 
     def hide_empty(self, *also: Tab) -> None:

@@ -14,6 +14,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import Card, label, named
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.direction import PlainTextEdit
 
 DIALOG_WIDTH = 620
 EDITOR_LINES = 8
@@ -21,7 +22,7 @@ EDITOR_LINES = 8
 
 def create_editor(object_name: str, accessible_name: str, lines: int) -> QPlainTextEdit:
     """Create the field in which a post is typed, with room for this many lines."""
-    field = named(QPlainTextEdit(), object_name, accessible_name)
+    field = named(PlainTextEdit(), object_name, accessible_name)
     field.setPlaceholderText(accessible_name)
     field.setTabChangesFocus(True)
     field.setFixedHeight(lines * field.fontMetrics().lineSpacing() + 24)

@@ -42,6 +42,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import logical_margins
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 
@@ -345,7 +346,7 @@ class DiscussionTab(Page):
         heading = hbox(self._excerpt, self._toggle, gap=12, stretch=0)
         self._instructions = wrap_layout(vbox(heading, self._prompt))
         scroll = ScrollPage(self._instructions, self.panel, None, gap=10, padding=0, width=MAX_WIDTH)
-        scroll.body.setContentsMargins(0, 12, 8, 0)
+        scroll.body.setContentsMargins(logical_margins(0, 12, 8, 0))
         self.set_content(scroll)
 
     async def load(self) -> None:

@@ -3,10 +3,12 @@
 from math import ceil
 from typing import Final
 
-from PySide6.QtCore import QEvent, QSize, Qt
-from PySide6.QtGui import QTextDocument, QWheelEvent
+from PySide6.QtCore import QEvent, QMimeData, QSize, Qt
+from PySide6.QtGui import QShowEvent, QTextDocument, QWheelEvent
 from PySide6.QtWidgets import QFrame, QSizePolicy, QTextEdit
 
+from lms_desktop.text.bidi import strip_isolates
+from lms_desktop.views.viewer.text_direction import apply_directions, is_course_rtl
 from lms_desktop.views.widgets.common import named
 from lms_desktop.views.widgets.screen_reader import make_reachable
 
@@ -29,6 +31,7 @@ class PostText(QTextEdit):
         super().__init__()
         named(self, object_name, accessible_name)
         self._heights: dict[int, int] = {}
+        self._in_rtl = False
         self.setReadOnly(True)
         self.setProperty("kind", "label")
         self.setFrameShape(QFrame.Shape.NoFrame)
@@ -44,9 +47,22 @@ class PostText(QTextEdit):
 
     def set_text(self, text: str) -> None:
         """Show `text` literally. Markup in it has no effect."""
+        self._text = text
         self.setPlainText(text)
+        apply_directions(self.document(), in_rtl=self._in_rtl)
         self._heights.clear()
         self.updateGeometry()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        if is_course_rtl(self) != self._in_rtl:
+            self._in_rtl = not self._in_rtl
+            self.set_text(self._text)
+        super().showEvent(event)
+
+    def createMimeDataFromSelection(self) -> QMimeData:
+        data = QMimeData()
+        data.setText(strip_isolates(self.textCursor().selection().toPlainText()))
+        return data
 
     def heightForWidth(self, width: int) -> int:
         if width not in self._heights:

@@ -14,9 +14,11 @@ from lms_desktop.views.editor.document import (
     MAX_COLUMNS,
     OBJECT,
     ParagraphStyle,
+    columns_in_order,
     insert_blocks,
     insert_spans,
     is_header,
+    is_mirrored,
     list_kind,
     marks_of,
     set_style,
@@ -246,6 +248,8 @@ def insert_table(cursor: QTextCursor) -> None:
     position = cursor.position()
     insert(cursor, [Block("table", tuple(Block("tr", (Block(tag),) * 3) for tag in ("th", "td", "td")))])
     cursor.setPosition(position + 1)
+    if table := cursor.currentTable():
+        cursor.setPosition(table.cellAt(0, columns_in_order(table)[0]).firstPosition())
 
 
 def insert_row(cursor: QTextCursor, *, below: bool) -> None:
@@ -254,14 +258,15 @@ def insert_row(cursor: QTextCursor, *, below: bool) -> None:
     table.insertRows(row, 1)
     for column in range(table.columns()):
         _reset_cell(table.cellAt(row, column), header=False)
-    cursor.setPosition(table.cellAt(row, 0).firstPosition())
+    cursor.setPosition(table.cellAt(row, columns_in_order(table)[0]).firstPosition())
 
 
 def insert_column(cursor: QTextCursor, *, after: bool) -> None:
     table = cursor.currentTable()
-    column = table.cellAt(cursor).column() + after * table.cellAt(cursor).columnSpan()
+    is_to_the_right = after != is_mirrored(table)
+    column = table.cellAt(cursor).column() + is_to_the_right * table.cellAt(cursor).columnSpan()
     if table.columns() < MAX_COLUMNS:
-        headers = [is_header(table.cellAt(row, table.columns() - 1)) for row in range(table.rows())]
+        headers = [is_header(table.cellAt(row, columns_in_order(table)[-1])) for row in range(table.rows())]
         table.insertColumns(column, 1)
         for row, header in enumerate(headers):
             _reset_cell(table.cellAt(row, column), header=header)
@@ -300,7 +305,7 @@ def delete_table(cursor: QTextCursor) -> None:
 
 def toggle_header_row(cursor: QTextCursor) -> None:
     table = cursor.currentTable()
-    header = not is_header(table.cellAt(0, table.columns() - 1))
+    header = not is_header(table.cellAt(0, columns_in_order(table)[-1]))
     for column in range(table.columns()):
         style_cell(table.cellAt(0, column), header=header)
 
@@ -318,8 +323,11 @@ def tab(cursor: QTextCursor, step: int) -> bool:
     """Handle Tab (1) or Shift+Tab (-1) in a list or table. False means that the focus should move on."""
     if (table := cursor.currentTable()) is None:
         return cursor.atBlockStart() and indent(cursor, step)
-    if cursor.movePosition(_MOVE.NextCell if step > 0 else _MOVE.PreviousCell):
-        cursor.setPosition(table.cellAt(cursor).lastPosition())
+    cells = (table.cellAt(row, column) for row in range(table.rows()) for column in columns_in_order(table))
+    ends = list(dict.fromkeys(cell.lastPosition() for cell in cells))  # A merged cell counts once.
+    target = ends.index(table.cellAt(cursor).lastPosition()) + step
+    if 0 <= target < len(ends):
+        cursor.setPosition(ends[target])
         return True
     last_row = (table.cellAt(table.rows() - 1, column) for column in range(table.columns()))
     if step < 0 or all(cell.firstPosition() == cell.lastPosition() for cell in last_row):

@@ -30,6 +30,7 @@ from PySide6.QtGui import (
     QTextTableFormat,
 )
 
+from lms_desktop.text.bidi import is_paragraph_rtl
 from lms_desktop.text.html_blocks import Block, Span
 
 MARKS: Final = ("b", "i", "u", "s", "sup", "sub", "code")
@@ -43,11 +44,13 @@ LIST_STYLES: Final = {
 }
 """By a list's first marker."""
 MAX_COLUMNS: Final = 50
+RTL_PROPERTY: Final = "in_rtl"
+"""A Qt property that is true on the document of a right-to-left course."""
 OBJECT: Final = "\N{OBJECT REPLACEMENT CHARACTER}"
 LINE_BREAK: Final = "\N{LINE SEPARATOR}"
 
-_TAG, _LANGUAGE, _QUOTES, _IS_CODE, _EMBED, _IS_HEADER = (
-    QTextFormat.Property.UserProperty + n for n in range(6)
+_TAG, _LANGUAGE, _QUOTES, _IS_CODE, _EMBED, _IS_HEADER, _IS_MIRRORED = (
+    QTextFormat.Property.UserProperty + n for n in range(7)
 )
 _ALIGNMENT: Final = QTextCharFormat.VerticalAlignment
 _FULL_WIDTH: Final = QTextLength(QTextLength.Type.PercentageLength, 100)
@@ -89,6 +92,7 @@ def set_style(block: QTextBlock, style: ParagraphStyle, text_list: QTextList | N
     for key, value in ((_TAG, style.tag), (_LANGUAGE, style.language), (_QUOTES, style.quotes)):
         values.setProperty(key, value)
     values.setLeftMargin(32 * style.quotes)
+    values.setRightMargin(32 * style.quotes)
     values.setObjectIndex(text_list.objectIndex() if text_list else -1)
     values.setIndent(0 if text_list else style.depth)
     if style.tag == "pre":
@@ -193,6 +197,17 @@ def is_header(cell: QTextTableCell) -> bool:
     return cell.format().boolProperty(_IS_HEADER)
 
 
+def is_mirrored(table: QTextTable) -> bool:
+    """Return whether a table runs from right to left. Qt cannot do that, so its columns are in reverse."""
+    return table.format().boolProperty(_IS_MIRRORED)
+
+
+def columns_in_order(table: QTextTable) -> range:
+    """Return Qt's column numbers in reading order."""
+    columns = range(table.columns())
+    return columns[::-1] if is_mirrored(table) else columns
+
+
 def style_cell(cell: QTextTableCell, *, header: bool) -> None:
     """Make a table cell a heading or an ordinary cell."""
     values = cell.format().toTableCellFormat()
@@ -264,9 +279,12 @@ class _Builder:
         values.setBottomMargin(8)
         values.setWidth(_FULL_WIDTH)
         columns = max(column + width for _cell, (_row, column, _height, width) in cells)
+        in_rtl = bool(self._cursor.document().property(RTL_PROPERTY))
+        values.setProperty(_IS_MIRRORED, is_paragraph_rtl(" ".join(_texts(rows)), in_rtl=in_rtl))
         self._cursor.setCharFormat(QTextCharFormat())
         table = self._cursor.insertTable(len(rows), columns, values)
-        for cell, (row, column, height, width) in cells:
+        for cell, (row, start, height, width) in cells:
+            column = columns - start - width if is_mirrored(table) else start
             if height * width > 1:
                 table.mergeCells(row, column, height, width)
             _Builder(table.cellAt(row, column).firstCursorPosition()).add(cell.children, ParagraphStyle())
@@ -274,6 +292,12 @@ class _Builder:
         self._cursor.setPosition(table.lastPosition() + 1)
         set_style(self._cursor.block(), ParagraphStyle())
         self._is_used = False
+
+
+def _texts(blocks: Sequence[Block]) -> Iterator[str]:
+    for block in blocks:
+        yield from (span.text for span in block.spans if span.kind == "text")
+        yield from _texts(block.children)
 
 
 def _place_cells(rows: Sequence[Block]) -> Iterator[tuple[Block, tuple[int, int, int, int]]]:
@@ -325,7 +349,7 @@ def read_table(table: QTextTable, rows: range, columns: range) -> Block:
     document = table.firstCursorPosition().document()
 
     def cells(row: int) -> Iterator[Block]:
-        for column in columns:
+        for column in reversed(columns) if is_mirrored(table) else columns:
             cell = table.cellAt(row, column)
             if (cell.row(), cell.column()) == (row, column):
                 spans = (("colspan", cell.columnSpan()), ("rowspan", cell.rowSpan()))

@@ -18,6 +18,7 @@ from lms_desktop.views.editor.text_edit import EditorHost, RichTextEdit
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, icon_button, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import choose_file
+from lms_desktop.views.widgets.direction import arrow_step
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 MARK_BUTTONS = {
@@ -212,7 +213,7 @@ class EditorArea(EditorHost):
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         if not isinstance(event, QKeyEvent) or event.type() != QEvent.Type.KeyPress:
             return False
-        if step := {Qt.Key.Key_Right.value: 1, Qt.Key.Key_Left.value: -1}.get(event.key()):
+        if step := arrow_step(event):
             buttons = [widget for widget in self._buttons.values() if widget.isEnabled()]
             self._set_tab_stop(buttons[(buttons.index(self._tab_stop) + step) % len(buttons)])
             self._tab_stop.setFocus(Qt.FocusReason.TabFocusReason)

@@ -21,6 +21,7 @@ from PySide6.QtGui import (
     QMouseEvent,
     QPainter,
     QShowEvent,
+    QTextBlock,
     QTextCharFormat,
     QTextCursor,
     QTextDocument,
@@ -36,6 +37,7 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.bidi import has_right_to_left, is_paragraph_rtl
 from lms_desktop.text.editable import MarkdownWriter, is_editable, normalise, read_html
 from lms_desktop.text.html_blocks import Block, Span, leaves
 from lms_desktop.text.html_to_markdown import Conversion, block_html
@@ -52,6 +54,7 @@ from lms_desktop.views.editor.clipboard import (
 from lms_desktop.views.editor.dialogs import FormulaDialog, ImageDialog, TextLinkDialog
 from lms_desktop.views.editor.document import (
     OBJECT,
+    RTL_PROPERTY,
     ParagraphStyle,
     embed_of,
     insert_blocks,
@@ -67,8 +70,10 @@ from lms_desktop.views.editor.document import (
 from lms_desktop.views.editor.highlighter import ContentHighlighter
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, paint_embed, transparent_image
+from lms_desktop.views.viewer.text_direction import is_course_rtl, set_block_direction, text_blocks
 from lms_desktop.views.widgets.common import Banner, find_ancestor, named
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 
@@ -119,6 +124,18 @@ class EditorHost(QWidget):
         self.formula_warning.set_message(await asyncio.to_thread(next, problems, ""), "warning")
 
 
+def _is_block_rtl(block: QTextBlock, in_rtl: bool) -> bool:
+    """Editable text has no isolates, so a line of arithmetic must run from left to right as a whole."""
+    text = block.text()
+    if style_of(block).tag == "pre":
+        return False
+    if (text_list := block.textList()) and any(map(str.isalpha, text)):
+        text = f"{text_list.item(0).text()} {text}"  # keeps the items on one side
+    if has_right_to_left(text):
+        return is_paragraph_rtl(text, in_rtl=in_rtl)
+    return in_rtl and not text.strip(f" {OBJECT}0123456789")
+
+
 class RichTextEdit(QTextEdit):
     """Edits Markdown, formatted or as source, and grows with it. It belongs inside an `EditorHost`."""
 
@@ -130,6 +147,7 @@ class RichTextEdit(QTextEdit):
         super().__init__()
         named(self, object_name, title)
         self._lines = lines
+        self._has_had_rtl = False
         self._original: tuple[tuple[Block, ...], str] = (), ""
         self._value: str | None = None
         self._writer = MarkdownWriter()
@@ -174,6 +192,7 @@ class RichTextEdit(QTextEdit):
                 self._reset(is_source=True)
                 self.textCursor().insertText(text)
             self._is_unsupported = self.is_source and not as_source
+            self._update_directions()
             self.setUndoRedoEnabled(True)
             self.moveCursor(QTextCursor.MoveOperation.Start)
             self._original = read_blocks(self.document()), text
@@ -216,9 +235,37 @@ class RichTextEdit(QTextEdit):
 
     def _on_edit(self) -> None:
         self._value = None
+        self._update_directions()
         self._find_embeds()
         self.changed.emit()
         self.input_changed.emit()
+
+    def _update_directions(self) -> None:
+        """Turn the paragraphs whose direction has changed. After Undo, that would discard Redo."""
+        document = self.document()
+        in_rtl = bool(document.property(RTL_PROPERTY))
+        self._has_had_rtl = self._has_had_rtl or in_rtl or has_right_to_left(document.toRawText())
+        if not self._has_had_rtl or document.isRedoAvailable():
+            return
+        turned = [
+            block
+            for block in text_blocks(document)
+            if block.textDirection() != layout_direction(_is_block_rtl(block, in_rtl))
+        ]
+        if turned:
+            cursor = QTextCursor(document)
+            with QSignalBlocker(self):
+                cursor.joinPreviousEditBlock()
+                for block in turned:
+                    set_block_direction(block, _is_block_rtl(block, in_rtl))
+                cursor.endEditBlock()
+
+    def _follow_course_direction(self) -> None:
+        in_rtl = is_course_rtl(self)
+        if in_rtl != bool(self.document().property(RTL_PROPERTY)):
+            self.document().setProperty(RTL_PROPERTY, in_rtl)
+            with QSignalBlocker(self):
+                self.set_value(self.value(), as_source=self.is_source and not self._is_unsupported)
 
     # --- commands ---
 
@@ -491,7 +538,9 @@ class RichTextEdit(QTextEdit):
     def mouseDoubleClickEvent(self, event: QMouseEvent) -> None:
         point = event.position().toPoint()
         cursor = self.cursorForPosition(point)
-        position = cursor.position() - (point.x() < self.cursorRect(cursor).x())
+        is_rtl = cursor.block().textDirection() == Qt.LayoutDirection.RightToLeft
+        is_before_cursor = (point.x() < self.cursorRect(cursor).x()) != is_rtl
+        position = cursor.position() - is_before_cursor
         if self.document().characterAt(position) == OBJECT:
             self._select_character(position)
             self._edit_selected_embed()
@@ -515,6 +564,7 @@ class RichTextEdit(QTextEdit):
 
     def showEvent(self, event: QShowEvent) -> None:
         super().showEvent(event)
+        self._follow_course_direction()
         self.document().setIndentWidth(2 * self.fontInfo().pixelSize())
         self._find_embeds()
         if self._is_unsupported:

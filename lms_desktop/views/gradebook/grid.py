@@ -33,6 +33,7 @@ from lms_desktop.school.submissions.submission_status import ScriptState
 from lms_desktop.views.gradebook.headers import NameHeader, TitleHeader
 from lms_desktop.views.screen.student_links import STUDENT_ICON
 from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.tables import TONE_ROLE, Column, Index, RowsModel, is_link_key
 from lms_desktop.views.widgets.theme import theme
@@ -356,7 +357,7 @@ class _GradeDelegate(QStyledItemDelegate):
         painter.setFont(font)
         painter.setPen(QColor(theme.colour(tone or "text")))
         elided = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideMiddle, box.width())
-        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, elided)
+        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, displayed(elided))
         painter.restore()
 
     def createEditor(self, parent: QWidget, option: QStyleOptionViewItem, index: Index) -> QWidget:

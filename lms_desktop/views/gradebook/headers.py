@@ -7,6 +7,7 @@ from PySide6.QtGui import QColor, QFont, QFontMetrics, QPainter
 from PySide6.QtWidgets import QHeaderView, QStyleOptionHeader, QWidget
 
 from lms_desktop.views.widgets.common import strong_font
+from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.tables import LINK_WIDTH, PADDING
 from lms_desktop.views.widgets.theme import theme
 
@@ -118,9 +119,9 @@ class TitleHeader(QHeaderView):
         painter.save()
         painter.setFont(self._detail_font())
         painter.setPen(QColor(theme.palette.muted))
-        painter.drawText(box, bottom, detail)
+        painter.drawText(box, bottom, displayed(detail))
         box.adjust(0, 0, 0, -painter.fontMetrics().lineSpacing())
         painter.setFont(self._title_font())
         painter.setPen(QColor(theme.palette.text))
-        painter.drawText(box, bottom, "\n".join(self.title_lines(section)))
+        painter.drawText(box, bottom, displayed("\n".join(self.title_lines(section))))
         painter.restore()

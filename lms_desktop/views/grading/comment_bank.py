@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from PySide6.QtCore import QEvent, QObject, Qt, Signal
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QLineEdit, QWidget
 
 from lms_desktop.client.grading import comment_bank as api
 from lms_desktop.client.grading.comment_bank import Comment
@@ -15,6 +15,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import button, hbox, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.tables import Column, Table
 
 MAX_VISIBLE_ROWS = 8
@@ -143,7 +144,7 @@ class EditCommentDialog(Dialog):
         self._context = context
         self._course = course
         self._replaces = replaces
-        self.text = named(QPlainTextEdit(), "edit_comment.text", _("Comment"))
+        self.text = named(PlainTextEdit(), "edit_comment.text", _("Comment"))
         self.text.setPlainText(text.strip())
         self.text.setTabChangesFocus(True)
         self.points = named(QLineEdit(), "edit_comment.points", _("Points (optional)"))

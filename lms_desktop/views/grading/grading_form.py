@@ -8,7 +8,7 @@ from typing import cast
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
-from PySide6.QtWidgets import QLabel, QLineEdit, QPlainTextEdit, QSizePolicy, QWidget
+from PySide6.QtWidgets import QLabel, QLineEdit, QSizePolicy, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
@@ -46,6 +46,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 
@@ -90,7 +91,7 @@ class GradingForm(QWidget):
         self._maximum_label = label("", "muted")
         self.error_banner = Banner("", "danger")
         self._unreadable = Banner("", "danger")
-        self.feedback = named(QPlainTextEdit(), "grading.feedback", _("Feedback"))
+        self.feedback = named(PlainTextEdit(), "grading.feedback", _("Feedback"))
         self.feedback.setTabChangesFocus(True)
         self.feedback.setPlaceholderText(_("Add feedback for the student ..."))
         self.returned: FeedbackFiles | None = None

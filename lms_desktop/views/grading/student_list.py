@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import strong_font
+from lms_desktop.views.widgets.direction import displayed, logical_margins
 from lms_desktop.views.widgets.tables import LINK_WIDTH, PADDING, TONE_ROLE, CellLink, Column, Index, Table
 from lms_desktop.views.widgets.theme import theme
 
@@ -43,8 +44,8 @@ class _TwoLineDelegate(QStyledItemDelegate):
         )
         small = QFont(option.font)
         small.setPointSizeF(small.pointSizeF() * 0.9)
-        left = PADDING if option.icon.isNull() else PADDING + LINK_WIDTH
-        box = option.rect.adjusted(left, 6, -PADDING, -7)
+        start = PADDING if option.icon.isNull() else PADDING + LINK_WIDTH
+        box = option.rect.marginsRemoved(logical_margins(start, 6, PADDING, 7))
         painter.save()
         for text, font, tone, side in (
             (name, strong_font(option.font), "text", Qt.AlignmentFlag.AlignTop),
@@ -52,7 +53,6 @@ class _TwoLineDelegate(QStyledItemDelegate):
         ):
             painter.setFont(font)
             painter.setPen(QColor(getattr(theme.palette, tone)))
-            painter.drawText(
-                box, side, painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, box.width())
-            )
+            elided = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, box.width())
+            painter.drawText(box, side, displayed(elided))
         painter.restore()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from PySide6.QtWidgets import QPlainTextEdit, QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QWidget
 
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
@@ -17,6 +17,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import ElidedLabel, label, named
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 
@@ -59,7 +60,7 @@ class NewMessageDialog(Dialog):
         self.course.elide_to(20)
         empty_text = _("Everyone has submitted.") if is_reminder else _("There are no students to message.")
         self.students = PeoplePicker("new_message.students", _("Students"), empty_text)
-        self.text = named(QPlainTextEdit(), "new_message.text", _("Message"))
+        self.text = named(PlainTextEdit(), "new_message.text", _("Message"))
         self.text.setTabChangesFocus(True)
         self.text.setFixedHeight(110)
         self.progress = named(QProgressBar(textVisible=False), "new_message.progress", _("Progress"))

@@ -10,7 +10,7 @@ from functools import partial
 import msgspec
 from PySide6.QtCore import QSize, Qt, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QRadioButton, QWidget
+from PySide6.QtWidgets import QLineEdit, QRadioButton, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.courses import sources as sources_api
@@ -44,6 +44,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, FormErrorBanner, form_field
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import describe_error
@@ -81,7 +82,7 @@ class ReplyForm(Card):
         self._pages: list[Source] = []
         self.error_banner = FormErrorBanner(self)
         heading = _("Your reply") if staff else _("Write a reply")
-        self.text = named(QPlainTextEdit(), f"{name_prefix}.reply", heading)
+        self.text = named(PlainTextEdit(), f"{name_prefix}.reply", heading)
         self.text.setPlaceholderText(heading)
         self.text.setTabChangesFocus(True)
         self.text.setFixedHeight(80)
@@ -369,7 +370,7 @@ class PagePickerDialog(Dialog):
         self.document.currentIndexChanged.connect(lambda _: self._on_document())
         self.page = named(SpinBox(), "page_picker.page", _("Page"))
         self.page.setMinimumWidth(90)
-        self.quote = named(QPlainTextEdit(), "page_picker.quote", _("Passage to highlight (optional)"))
+        self.quote = named(PlainTextEdit(), "page_picker.quote", _("Passage to highlight (optional)"))
         self.quote.setTabChangesFocus(True)
         self.quote.setFixedHeight(84)
         self._page_field = form_field(_("&Page"), self.page)

@@ -25,6 +25,7 @@ from lms_desktop.i18n import _
 from lms_desktop.views.paper.images import ScanImages, paint_scan
 from lms_desktop.views.paper.page_groups import PageGroup, PageTile, format_page_count
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
+from lms_desktop.views.widgets.direction import displayed, logical_margins
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.tables import ROOT_INDEX, Index
 from lms_desktop.views.widgets.theme import theme
@@ -276,7 +277,7 @@ class _PageDelegate(QStyledItemDelegate):
         if tile is not None:
             self._paint_tile(painter, box, tile)
         elif index.column() == 0 and line.is_first:
-            self._paint_title(painter, box.adjusted(PADDING, 0, 0, 0), line.group)
+            self._paint_title(painter, box.marginsRemoved(logical_margins(PADDING, 0, 0, 0)), line.group)
         if index == grid.currentIndex():
             painter.setPen(QPen(QColor(theme.palette.accent), 2))
             painter.drawRect(option.rect.adjusted(1, 1, -1, -1))
@@ -291,7 +292,7 @@ class _PageDelegate(QStyledItemDelegate):
         ):
             painter.setFont(text_font)
             painter.setPen(QColor(theme.colour(tone)))
-            used = painter.drawText(box, Qt.TextFlag.TextWordWrap, text)
+            used = painter.drawText(box, Qt.TextFlag.TextWordWrap, displayed(text))
             box.setTop(used.bottom() + 2)
 
     def _paint_tile(self, painter: QPainter, box: QRect, tile: PageTile) -> None:
@@ -309,7 +310,7 @@ class _PageDelegate(QStyledItemDelegate):
         painter.setPen(QColor(theme.palette.text))
         caption = painter.fontMetrics().elidedText(tile.caption, Qt.TextElideMode.ElideRight, TILE_WIDTH)
         alignment = Qt.AlignmentFlag.AlignHCenter | Qt.AlignmentFlag.AlignBottom
-        painter.drawText(box.adjusted(-PADDING, 0, PADDING, 2), alignment, caption)
+        painter.drawText(box.adjusted(-PADDING, 0, PADDING, 2), alignment, displayed(caption))
 
 
 def _centred(box: QRect, width: int, height: int) -> QRect:

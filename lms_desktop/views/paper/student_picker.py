@@ -11,6 +11,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import button, named, plain_tooltip, relabel, vbox
 from lms_desktop.views.widgets.dialogs import form_field
+from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.screen_reader import announce
 
@@ -68,6 +69,7 @@ class StudentPicker(QWidget):
         self.field.returnPressed.connect(self._choose)
         self.field.installEventFilter(self)
         self.list = named(QListWidget(), "scripts.students", _("Students"))
+        self.list.setItemDelegate(BidiDelegate(self.list))
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.list.setTextElideMode(Qt.TextElideMode.ElideMiddle)
         self.list.itemActivated.connect(lambda _item: self._choose())

@@ -24,6 +24,7 @@ from lms_desktop.school.courses.plan import NO_SECTION
 from lms_desktop.views.plan.rows import PlanRow, RowHandlers, row_name
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.widgets.common import vbox
+from lms_desktop.views.widgets.direction import arrow_step
 from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.virtual_list import VirtualList
 
@@ -226,11 +227,11 @@ class PlanList(QWidget):
                 self._last_selected = item.plan_id
                 self.select(target, True)
             self.focus_item(target, control)
-        elif key not in (Qt.Key.Key_Left, Qt.Key.Key_Right):
+        elif not arrow_step(event):
             return False
         elif item.row.is_section:
-            self.set_collapsed([item.plan_id], key == Qt.Key.Key_Left)
-        elif key == Qt.Key.Key_Left:
+            self.set_collapsed([item.plan_id], arrow_step(event) < 0)
+        elif arrow_step(event) < 0:
             self.focus_item(item.section)
         return True
 

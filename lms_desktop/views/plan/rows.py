@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from PySide6.QtCore import QRectF, Qt
+from PySide6.QtCore import QRect, QRectF, Qt
 from PySide6.QtGui import QColor, QContextMenuEvent, QPainter, QPaintEvent
 from PySide6.QtWidgets import QAbstractButton, QCheckBox, QMenu, QWidget
 
@@ -29,6 +29,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import mirrored
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.layouts import ProseLayout
 from lms_desktop.views.widgets.lists import attach_lazy_menu
@@ -213,7 +214,8 @@ class PlanRow(QWidget):
             if self._is_section:
                 background = palette.accent_soft if self._is_selected else palette.hover
                 for width, colour in ((self.width(), background), (STRIPE_WIDTH, theme.colour(self._colour))):
-                    painter.setClipRect(0, 0, width, self.main.geometry().bottom() + 3)
+                    band = QRect(0, 0, width, self.main.geometry().bottom() + 3)
+                    painter.setClipRect(mirrored(band, self.rect()))
                     painter.setBrush(QColor(colour))
                     painter.drawRoundedRect(card, CARD_RADIUS, CARD_RADIUS)
             elif not self._is_first:

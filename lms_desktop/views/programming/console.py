@@ -20,7 +20,8 @@ _MAX_LINE_CHARS = 2_000
 
 
 def use_code_font(widget: QWidget) -> None:
-    """Give a widget the monospace font."""
+    """Give a widget the monospace font and the direction of code."""
+    widget.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
     font = widget.font()
     font.setFamilies(CODE_FONTS)
     widget.setFont(font)
@@ -121,7 +122,11 @@ def _paint(painter: QPainter, shape: TurtleShape, points: QPolygonF) -> None:
         painter.setFont(font)
         size = painter.fontMetrics().size(0, shape.text)
         offset = QPointF(size.width() * {"s": 0.5, "se": 1}.get(shape.anchor, 0), size.height())
-        painter.drawText(QRectF(points.at(0) - offset, size), Qt.TextFlag.TextDontClip, shape.text)
+        painter.drawText(
+            QRectF(points.at(0) - offset, size),
+            Qt.TextFlag.TextDontClip | Qt.TextFlag.TextForceLeftToRight,
+            shape.text,
+        )
 
 
 def _colour(name: str) -> QColor:

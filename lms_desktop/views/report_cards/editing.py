@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from PySide6.QtCore import QItemSelectionModel, QTimer, Signal
+from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
@@ -180,10 +180,7 @@ def install_entry_keys(page: QWidget, table: Table[Any], editor: ReportCommentEd
 
     def step(rows: int) -> None:
         editor.save()
-        index = table.rows.index(table.currentIndex().row() + rows, 0)
-        if index.isValid():  # `selectRow` would extend the selection, because Ctrl is held.
-            flags = QItemSelectionModel.SelectionFlag
-            table.selectionModel().setCurrentIndex(index, flags.ClearAndSelect | flags.Rows)
+        table.selectRow(table.currentIndex().row() + rows)
 
     for key in ("Return", "Enter"):
         shortcut(page, f"Ctrl+{key}", lambda: step(1), inside=True)

@@ -170,6 +170,11 @@ class Page(QWidget):
         return self._loaded
 
     @property
+    def content_course(self) -> int | None:
+        """The course whose content the page shows, if there is just one."""
+        return self.course_id
+
+    @property
     def innermost(self) -> Page:
         """The page of the current tab if this page's tabs are pages, or else itself."""
         return self

@@ -5,11 +5,13 @@ from __future__ import annotations
 from PySide6.QtCore import QLibraryInfo, QLocale, QTranslator
 from PySide6.QtWidgets import QApplication
 
-from lms_desktop.i18n import set_language
+from lms_desktop.i18n import is_right_to_left, set_language
+from lms_desktop.views.widgets.direction import layout_direction
+from lms_desktop.views.widgets.theme import theme
 
 
 def apply_language(app: QApplication, language: str) -> str:
-    """Install translations and the default locale. Existing widgets keep their text.
+    """Install translations, the locale and the layout direction. Existing widgets keep their text.
 
     Args:
         language: A language tag, or "" for the system language.
@@ -26,4 +28,7 @@ def apply_language(app: QApplication, language: str) -> str:
     app.removeTranslator(translator)
     if translator.load(locale, "qtbase", "_", QLibraryInfo.path(QLibraryInfo.LibraryPath.TranslationsPath)):
         app.installTranslator(translator)
+    if app.isRightToLeft() != is_right_to_left():
+        app.setLayoutDirection(layout_direction(is_right_to_left()))
+        theme.apply(theme.choice)  # Its borders and padding change sides.
     return tag

@@ -24,6 +24,7 @@ from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, choose_folder, confirm
+from lms_desktop.views.widgets.direction import BidiDelegate
 
 NODE_TIMEOUT_S = 5.0
 
@@ -131,6 +132,7 @@ class EditedFilesDialog(Dialog):
         self._context = context
         self._on_change = on_change
         self.list = named(QListWidget(), "edited.files", _("Edited files"))
+        self.list.setItemDelegate(BidiDelegate(self.list))
         self.list.setSelectionMode(QListWidget.SelectionMode.ExtendedSelection)
         self.list.itemSelectionChanged.connect(self._update_buttons)
         actions = FileActions(self, context, self.tasks)

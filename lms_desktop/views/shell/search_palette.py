@@ -18,6 +18,7 @@ from lms_desktop.views.screen.student_links import STUDENT_ICON, student_route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
 from lms_desktop.views.widgets.common import label, named, plain_tooltip
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.notifications import Notifier
 
@@ -73,6 +74,7 @@ class PaletteDialog(Dialog):
         self.field.textChanged.connect(self._update_results)
         self.field.installEventFilter(self)
         self.list = named(QListWidget(), "palette.results", _("Results"))
+        self.list.setItemDelegate(BidiDelegate(self.list))
         self.list.setTextElideMode(Qt.TextElideMode.ElideRight)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.list.setIconSize(QSize(18, 18))

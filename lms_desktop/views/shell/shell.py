@@ -186,6 +186,8 @@ class Shell(QWidget):
 
     def _add_shortcuts(self) -> None:
         shortcut(self, "Alt+Left", self.go_back)
+        if self.isRightToLeft():  # where the Back button points
+            shortcut(self, "Alt+Right", self.go_back)
         for keys, mode in SESSION_SHORTCUTS:
             shortcut(self, keys, lambda mode=mode: self.leave_requested.emit(mode))
         shortcut(self, PROJECTOR_KEY, self.toggle_projector)

@@ -26,6 +26,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import logical_margins
 from lms_desktop.views.widgets.icons import IconLabel, icon
 from lms_desktop.views.widgets.theme import course_role
 
@@ -194,7 +195,7 @@ class Sidebar(QFrame):
         clear_layout(self._course_box)
         if courses or self._role != Role.STUDENT:
             heading: QLabel = label(_("COURSES"), "eyebrow")
-            heading.setContentsMargins(8, 16, 0, 4)
+            heading.setContentsMargins(logical_margins(8, 16, 0, 4))
             self._course_box.addWidget(heading)
         self._titles.clear()
         for course in sorted((row for row in courses if not row.archived), key=lambda row: not row.teaches):

@@ -13,6 +13,7 @@ from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
 from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, shortcut, vbox
+from lms_desktop.views.widgets.direction import PlainTextEdit
 
 MIN_EDITOR_HEIGHT = 400
 
@@ -92,7 +93,7 @@ class TypedAnswerEditor(QWidget):
     def __init__(self, context: PageContext, assignment: int, on_submit: Callable[[], object]) -> None:
         super().__init__()
         self._context = context
-        self.text = named(QPlainTextEdit(), "submission.answer", _("Your answer"))
+        self.text = named(PlainTextEdit(), "submission.answer", _("Your answer"))
         self.text.setPlaceholderText(_("Type your answer here"))
         self.setMinimumHeight(MIN_EDITOR_HEIGHT)
         self._sync = AnswerSync(self.text, context, assignment)

@@ -181,6 +181,10 @@ class AssignmentPage(Page):
         if details.deadline.status.selected_only:
             await self.context.reload_inbox()
 
+    @property
+    def content_course(self) -> int | None:
+        return None if self._details is None else self._details.row.course
+
     async def load(self) -> None:
         """Load the assignment and mark its grade as read."""
         try:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtWidgets import QAbstractItemView, QListWidget, QListWidgetItem, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QAbstractItemView, QListWidget, QListWidgetItem, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.errors import ClientError
@@ -31,6 +31,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, choose_files, form_field
+from lms_desktop.views.widgets.direction import BidiDelegate, PlainTextEdit
 
 FILE_FILTER = N_(
     "Documents, images, text (*.pdf *.png *.jpg *.jpeg *.tif *.tiff *.gif *.bmp *.webp *.txt *.md *.py "
@@ -85,6 +86,7 @@ class CombineFilesDialog(_CreatePdfDialog):
         super().__init__(parent, context, "parts", _("Combine files into a PDF"), on_created)
         self._name = name
         self.list = named(QListWidget(), "parts.files", _("Files in page order"))
+        self.list.setItemDelegate(BidiDelegate(self.list))
         self.list.setDragDropMode(QAbstractItemView.DragDropMode.InternalMove)
         self.list.setTextElideMode(Qt.TextElideMode.ElideMiddle)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
@@ -204,7 +206,7 @@ class TextEntryDialog(_CreatePdfDialog):
     ) -> None:
         super().__init__(parent, context, "text_entry", _("Type or paste your work"), on_created)
         self._name = name
-        self.text = named(QPlainTextEdit(), "text_entry.text", _("Your work"))
+        self.text = named(PlainTextEdit(), "text_entry.text", _("Your work"))
         self.text.setMinimumHeight(TEXT_HEIGHT)
         self.text.setTabChangesFocus(False)
         self.text.textChanged.connect(self._update_character_count)

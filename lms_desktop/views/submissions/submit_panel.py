@@ -3,7 +3,7 @@
 import asyncio
 
 from PySide6.QtCore import Signal
-from PySide6.QtWidgets import QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.submissions import submit as api
@@ -32,6 +32,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 COMMIT_TIMEOUT_S = 600.0
@@ -112,7 +113,7 @@ class SubmitPanel(Card):
         self._show_only()
 
     def _build_comment(self) -> QWidget:
-        self.note = named(QPlainTextEdit(), "submission.note", _("Comment for your instructor (optional)"))
+        self.note = named(PlainTextEdit(), "submission.note", _("Comment for your instructor (optional)"))
         self.note.setPlaceholderText(_("Comment for your instructor (optional)"))
         self.note.setTabChangesFocus(True)
         self.note.setMaximumHeight(3 * self.note.fontMetrics().lineSpacing() + 18)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from PySide6.QtWidgets import QCheckBox, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QCheckBox, QWidget
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import InvalidInputError
@@ -14,6 +14,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext, Route
 from lms_desktop.views.widgets.common import Banner, label, named, set_visible
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.notifications import ToastAction
 
@@ -58,7 +59,7 @@ class AskInstructorDialog(Dialog):
         self._conversation = conversation
         self._pages = collect_citations(conversation, pages)
         name = "ask_instructor"
-        self.text = named(QPlainTextEdit(question), f"{name}.text", _("Your question"))
+        self.text = named(PlainTextEdit(question), f"{name}.text", _("Your question"))
         self.text.setTabChangesFocus(True)
         self.text.setFixedHeight(130)
         self._length_label = label("", "small")

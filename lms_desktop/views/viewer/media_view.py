@@ -30,6 +30,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.icons import IconLabel, icon
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -114,10 +115,10 @@ class VideoSurface(QAbstractButton):
         painter.setFont(font)
         flags = Qt.AlignmentFlag.AlignHCenter | Qt.AlignmentFlag.AlignBottom | Qt.TextFlag.TextWordWrap
         area = self.rect().adjusted(16, 16, -16, -16)
-        box = painter.boundingRect(area, flags, self.subtitle)
+        box = painter.boundingRect(area, flags, displayed(self.subtitle))
         painter.fillRect(box.adjusted(-8, -4, 8, 4), Qt.GlobalColor.black)
         painter.setPen(Qt.GlobalColor.white)
-        painter.drawText(area, flags, self.subtitle)
+        painter.drawText(area, flags, displayed(self.subtitle))
 
 
 class JumpSlider(QSlider):
@@ -126,6 +127,7 @@ class JumpSlider(QSlider):
     def __init__(self, object_name: str, accessible_name: str, step: int) -> None:
         super().__init__(Qt.Orientation.Horizontal)
         named(self, object_name, accessible_name)
+        self.setLayoutDirection(Qt.LayoutDirection.LeftToRight)  # as in every media player
         self.setSingleStep(step)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:

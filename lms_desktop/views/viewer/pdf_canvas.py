@@ -34,6 +34,7 @@ from lms_desktop.documents.preview.messages import (
 from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.views.widgets.common import ElidedLabel, button, hbox, icon_button, shortcut
+from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
@@ -61,6 +62,7 @@ class PdfCanvas(QAbstractScrollArea):
 
     def __init__(self) -> None:
         super().__init__()
+        self.setLayoutDirection(Qt.LayoutDirection.LeftToRight)  # Scrolling follows page coordinates.
         self.page = 0
         self.zoom = 1.0
         self.overlay: Callable[[QPainter], None] = lambda _painter: None  # paints over the pages
@@ -255,7 +257,9 @@ class PdfCanvas(QAbstractScrollArea):
             if page in self._failed_pages:
                 painter.setPen(UNDERLINE_COLOUR)
                 text = _("This page is damaged or too complex to display.")
-                painter.drawText(rect, Qt.AlignmentFlag.AlignCenter | Qt.TextFlag.TextWordWrap, text)
+                painter.drawText(
+                    rect, Qt.AlignmentFlag.AlignCenter | Qt.TextFlag.TextWordWrap, displayed(text)
+                )
             elif page in self._rendered:
                 painter.drawImage(rect, self._rendered[page][0])
             painter.setCompositionMode(QPainter.CompositionMode.CompositionMode_Multiply)

@@ -10,7 +10,6 @@ from PySide6.QtGui import QColor, QPalette, QResizeEvent, QTextCursor, QWheelEve
 from PySide6.QtWidgets import (
     QAbstractButton,
     QLineEdit,
-    QPlainTextEdit,
     QStackedWidget,
     QVBoxLayout,
     QWidget,
@@ -33,6 +32,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.number_fields import IntegerValidator
 from lms_desktop.views.widgets.tasks import LatestTask
@@ -89,7 +89,7 @@ class PdfViewer(QWidget):
             shortcut(self.view, keys, lambda step=step: self.go_to(self.page + step), inside=True)
         self._apply_theme()
         theme.changed.connect(self._apply_theme)
-        self.text = named(QPlainTextEdit(), f"{area}.text", _("Page text"))
+        self.text = named(PlainTextEdit(), f"{area}.text", _("Page text"))
         self.text.setReadOnly(True)
         self._external_button = external_button
         self.problem = EmptyState("file", "", " ", external_button)

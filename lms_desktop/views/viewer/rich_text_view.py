@@ -17,6 +17,7 @@ from PySide6.QtGui import (
     QFocusEvent,
     QImage,
     QResizeEvent,
+    QShowEvent,
     QTextBlockFormat,
     QTextCharFormat,
     QTextCursor,
@@ -47,14 +48,18 @@ from lms_desktop.errors import UserFacingError
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _
 from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.text.bidi import ISOLATES, has_right_to_left, is_paragraph_rtl
 from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL
+from lms_desktop.text.mirrored_tables import mirror_tables
 from lms_desktop.views.screen.item_links import open_item_link
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, fit_images, paint_embed, transparent_image
 from lms_desktop.views.viewer.external_links import confirm_open_link
 from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_positions
+from lms_desktop.views.viewer.text_direction import apply_directions, is_course_rtl
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
 from lms_desktop.views.widgets.common import find_ancestor, named, plain_tooltip
+from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML, SPACER_HTML, theme
@@ -90,6 +95,8 @@ class RichTextView(QTextBrowser):
         self._image_sources: dict[str, Embed] = {}
         self._attachments: StoredFiles | None = None
         self._folder = ""
+        self._in_rtl = False
+        self._is_direction_fixed = False
         self._loading = LatestTask(self)
         named(self, f"{area}.rich", _("File contents"))
         self.setOpenLinks(False)
@@ -131,6 +138,23 @@ class RichTextView(QTextBrowser):
         }
         if any(isinstance(embed, AttachedImage) for embed in self._embeds()):
             self._loading.start(self._load_embeds())
+
+    def fix_direction(self, is_rtl: bool) -> None:
+        """Start every paragraph on one side, whatever its language and the course's."""
+        self._is_direction_fixed = True
+        if is_rtl != self._in_rtl or has_right_to_left(self.toPlainText()):
+            self._in_rtl = is_rtl
+            self._render()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        if not self._is_direction_fixed and self._is_course_rtl() != self._in_rtl:
+            self._in_rtl = not self._in_rtl
+            self._render()
+        super().showEvent(event)
+
+    def _is_course_rtl(self) -> bool:
+        context, course = self._scope() or (None, 0)
+        return context.session.course_locale(course).is_right_to_left if course else is_course_rtl(self)
 
     def plain_text(self) -> str:
         """Return the displayed text, with each formula as its source."""
@@ -194,7 +218,7 @@ class RichTextView(QTextBrowser):
                 cursor.setPosition(position + 1)
                 name = cursor.charFormat().toImageFormat().name()
                 yield from ((position, part) for part in self._image_texts.get(name, ""))
-            elif position not in unseen:
+            elif position not in unseen and char not in ISOLATES:
                 yield position, char
             position += 1 + (char > "\uffff")
 
@@ -285,19 +309,24 @@ class RichTextView(QTextBrowser):
                 cursor.insertBlock(QTextBlockFormat(), QTextCharFormat())
             match part:
                 case Markup():
+                    html = mirror_tables(self._expand(part), in_rtl=self._in_rtl)
                     # Qt discards the format of the first block inserted into a non-empty document.
-                    cursor.insertHtml(SPACER_HTML * bool(number) + self._expand(part))
+                    cursor.insertHtml(SPACER_HTML * bool(number) + html)
                 case PlainText():
                     self._insert_code(cursor, part)
                 case TextOutput():
                     cursor.insertText(part.text, _code_format("danger" if part.is_error else "text"))
                 case _:
                     cursor.insertHtml(self._embed_html(part))
+        apply_directions(document, in_rtl=self._in_rtl, is_fixed=self._is_direction_fixed)
         if QAccessible.isActive():
             insert_spoken_words(
                 document, {name: speak_embed(embed) for name, embed in self._image_sources.items()}
             )
         cursor.endEditBlock()
+        is_rtl = is_paragraph_rtl(document.toRawText(), in_rtl=self._in_rtl)
+        # A wide table overflows to the right. Scrolling from that end would hide the paragraphs.
+        self.setLayoutDirection(layout_direction(is_rtl and not _has_table(self._content)))
         self._append_notices()
         self._fit_images()
         selection = QTextCursor(document)
@@ -381,9 +410,13 @@ class RichTextView(QTextBrowser):
             block = block.next()
 
 
+def _has_table(content: RichText) -> bool:
+    return any(isinstance(part, Markup) and "<table" in part.html for part in content.parts)
+
+
 def _wrap_mode(content: RichText) -> QTextOption.WrapMode:
     """If words may break, Qt narrows a wide table's columns to a few letters instead of scrolling."""
-    if any(isinstance(part, Markup) and "<table" in part.html for part in content.parts):
+    if _has_table(content):
         return QTextOption.WrapMode.WordWrap
     return QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere
 

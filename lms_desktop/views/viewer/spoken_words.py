@@ -6,6 +6,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QTextCharFormat, QTextCursor, QTextDocument, QTextFormat, QTextFragment
 
 from lms_desktop.i18n import _
+from lms_desktop.views.viewer.text_direction import text_blocks
 
 _SPOKEN_PROPERTY = QTextFormat.Property.UserProperty.value + 100
 
@@ -43,10 +44,8 @@ def spoken_positions(document: QTextDocument) -> set[int]:
 
 def text_fragments(document: QTextDocument) -> Iterator[QTextFragment]:
     """Yield each run of equally formatted characters, including those in tables."""
-    block = document.begin()
-    while block.isValid():
+    for block in text_blocks(document):
         position = block.begin()
         while not position.atEnd():
             yield position.fragment()
             position += 1
-        block = block.next()

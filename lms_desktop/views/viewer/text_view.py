@@ -45,6 +45,7 @@ class TextView(QPlainTextEdit):
     def __init__(self, area: str, content: PlainText) -> None:
         super().__init__()
         named(self, f"{area}.text", _("File contents"))
+        self.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
         flags = Qt.TextInteractionFlag
         self.setTextInteractionFlags(flags.TextSelectableByMouse | flags.TextSelectableByKeyboard)
         self.setUndoRedoEnabled(False)
@@ -113,7 +114,11 @@ class TextView(QPlainTextEdit):
         painter.setPen(QColor(theme.palette.muted))
         for block, top in self.visible_blocks():
             rect = QRect(0, round(top), width - 8, self.fontMetrics().height())
-            painter.drawText(rect, Qt.AlignmentFlag.AlignRight, str(block.blockNumber() + 1))
+            painter.drawText(
+                rect,
+                Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignAbsolute,
+                str(block.blockNumber() + 1),
+            )
 
 
 class _LineNumbers(QWidget):

@@ -10,6 +10,7 @@ from PySide6.QtGui import QColor, QPainter, QPaintEvent
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.direction import displayed
 from lms_desktop.views.widgets.theme import theme
 
 MAX_BAR_WIDTH = 64
@@ -71,6 +72,6 @@ class BarChart(QWidget):
                 painter.drawText(QRectF(left, top - text_height, pitch, text_height), centre, str(bar.value))
                 painter.setPen(QColor(palette.muted))
                 text = metrics.elidedText(bar.label, Qt.TextElideMode.ElideRight, int(pitch) - 2)
-                painter.drawText(QRectF(left, baseline, pitch, text_height), centre, text)
+                painter.drawText(QRectF(left, baseline, pitch, text_height), centre, displayed(text))
             painter.setPen(QColor(palette.field))
             painter.drawLine(QLineF(0, baseline, self.width(), baseline))

@@ -6,13 +6,14 @@ from collections.abc import Collection, Mapping
 
 from PySide6.QtCore import QAbstractItemModel, QEvent, Qt
 from PySide6.QtGui import QMouseEvent
-from PySide6.QtWidgets import QListWidget, QListWidgetItem, QStyledItemDelegate, QStyleOptionViewItem
+from PySide6.QtWidgets import QListWidget, QListWidgetItem, QStyleOptionViewItem
 
 from lms_desktop.views.widgets.common import named
+from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.tables import Index
 
 
-class CheckRowDelegate(QStyledItemDelegate):
+class CheckRowDelegate(BidiDelegate):
     """Toggles an item when any part of its row is clicked. Qt reacts only to the checkbox itself."""
 
     def editorEvent(

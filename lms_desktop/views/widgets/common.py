@@ -29,6 +29,7 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
+from lms_desktop.views.widgets.direction import SelectableLabel, logical_margins
 from lms_desktop.views.widgets.focus import release_focus
 from lms_desktop.views.widgets.icons import IconLabel, icon
 from lms_desktop.views.widgets.screen_reader import announce, make_reachable
@@ -71,7 +72,7 @@ def label(
     text: str = "", role: str = "", *, tone: str = "", wrap: bool = False, selectable: bool = False
 ) -> QLabel:
     """Create a plain-text label. `role` is a style of `theme.qss`, such as display, title or muted."""
-    widget = QLabel()
+    widget = SelectableLabel() if selectable else QLabel()
     widget.setTextFormat(Qt.TextFormat.PlainText)  # never interpret user input as markup
     widget.setText(text)
     widget.setProperty("role", role)
@@ -79,8 +80,6 @@ def label(
     if wrap:
         widget.setWordWrap(True)
         widget.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Minimum)
-    if selectable:
-        widget.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
     if selectable or tone == "danger":
         make_reachable(widget)
     return widget
@@ -231,7 +230,7 @@ Margins = tuple[int, int, int, int]
 def _fill_box(
     box: QBoxLayout, items: tuple[LayoutItem, ...], gap: int, margins: Margins, stretch: int | None
 ) -> None:
-    box.setContentsMargins(*margins)
+    box.setContentsMargins(logical_margins(*margins))
     box.setSpacing(gap)
     add_to_layout(box, items)
     if stretch is not None:

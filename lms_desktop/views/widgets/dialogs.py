@@ -44,6 +44,7 @@ from lms_desktop.views.widgets.common import (
     shortcut,
     vbox,
 )
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
 from lms_desktop.views.widgets.notifications import Notifier, describe_error
 from lms_desktop.views.widgets.tasks import TaskScope
@@ -404,7 +405,7 @@ def line_edit(object_name: str, accessible_name: str, text: str, max_length: int
 
 def text_edit(object_name: str, accessible_name: str, text: str, height: int) -> QPlainTextEdit:
     """Create a named multi-line text field, at least `height` pixels tall, in which Tab moves the focus."""
-    edit = named(QPlainTextEdit(text), object_name, accessible_name)
+    edit = named(PlainTextEdit(text), object_name, accessible_name)
     edit.setTabChangesFocus(True)
     edit.setMinimumHeight(height)
     return edit

@@ -32,7 +32,7 @@ class DueDateEdit(AnyDigitsMixin, QDateTimeEdit):
         self._initial = ms
         # UTC stops Qt from applying this computer's daylight saving rules to the value.
         self.setTimeZone(QTimeZone(QTimeZone.Initialization.UTC))
-        self.setDisplayFormat(_("ddd d MMM yyyy, HH:mm"))
+        _set_format(self, _("ddd d MMM yyyy, HH:mm"))
         self.setCalendarPopup(True)
         _style_calendar(self.calendarWidget(), zone)
         _drop_uneven_weekday(self)
@@ -115,7 +115,7 @@ class DayEdit(AnyDigitsMixin, QDateEdit):
     def __init__(self, object_name: str, accessible_name: str, zone: str, day: date) -> None:
         super().__init__(QDate(day.year, day.month, day.day))
         named(self, object_name, accessible_name)
-        self.setDisplayFormat(_("ddd d MMM yyyy"))
+        _set_format(self, _("ddd d MMM yyyy"))
         self.setCalendarPopup(True)
         _style_calendar(self.calendarWidget(), zone)
         _drop_uneven_weekday(self)
@@ -139,6 +139,12 @@ def first_day_of_week(zone: str) -> Qt.DayOfWeek:
     if territory == QLocale.Country.AnyCountry:  # "UTC" and legacy names
         return QLocale.system().firstDayOfWeek()
     return QLocale(QLocale.Language.AnyLanguage, territory).firstDayOfWeek()
+
+
+def _set_format(field: QDateTimeEdit, pattern: str) -> None:
+    """A right-to-left field would reverse its sections, and show 17:00 as 00:17."""
+    field.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
+    field.setDisplayFormat(pattern)
 
 
 def _style_calendar(calendar: QCalendarWidget, zone: str) -> None:

@@ -23,7 +23,6 @@ from PySide6.QtWidgets import (
     QFrame,
     QLabel,
     QLineEdit,
-    QPlainTextEdit,
     QStyle,
     QStyleOptionComboBox,
     QStylePainter,
@@ -44,6 +43,7 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import choose_file, choose_files
+from lms_desktop.views.widgets.direction import PlainTextEdit
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.theme import theme
@@ -51,7 +51,7 @@ from lms_desktop.views.widgets.theme import theme
 COMPOSER_LINE_RANGE = (2, 7)  # minimum and maximum height
 
 
-class Composer(QPlainTextEdit):
+class Composer(PlainTextEdit):
     """An auto-growing message box. Emits `sent` on Enter if it has text, even too much, and `edited`."""
 
     sent = Signal()

@@ -5,12 +5,26 @@ from __future__ import annotations
 from functools import cache, lru_cache
 
 from PySide6.QtCore import QByteArray, QRect, QRectF, QSize, Qt
-from PySide6.QtGui import QColor, QIcon, QIconEngine, QPainter, QPaintEvent, QPixmap
+from PySide6.QtGui import QColor, QGuiApplication, QIcon, QIconEngine, QPainter, QPaintEvent, QPixmap
 from PySide6.QtSvg import QSvgRenderer
 from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.resources import resource
 from lms_desktop.views.widgets.theme import theme
+
+MIRRORED_ICONS = (
+    "back",
+    "bullets",
+    "chevron-left",
+    "chevron-right",
+    "join",
+    "redo",
+    "send",
+    "side-panel",
+    "sign-out",
+    "undo",
+)
+"""These point along the reading direction, and are named for left to right."""
 
 
 @cache
@@ -23,12 +37,22 @@ def _renderer(name: str, colour: str) -> QSvgRenderer:
     return QSvgRenderer(QByteArray(_source(name).replace("currentColor", colour).encode()))
 
 
+def _paint(painter: QPainter, name: str, colour: str, rect: QRectF) -> None:
+    painter.save()
+    if name in MIRRORED_ICONS and painter.layoutDirection() == Qt.LayoutDirection.RightToLeft:
+        painter.translate(2 * rect.center().x(), 0)
+        painter.scale(-1, 1)
+    _renderer(name, colour).render(painter, rect)
+    painter.restore()
+
+
 @lru_cache(1_000)
-def _render_pixmap(name: str, colour: str, width: int, height: int) -> QPixmap:
+def _render_pixmap(name: str, colour: str, width: int, height: int, direction: Qt.LayoutDirection) -> QPixmap:
     pixmap = QPixmap(width, height)
     pixmap.fill(Qt.GlobalColor.transparent)
     painter = QPainter(pixmap)
-    _renderer(name, colour).render(painter, QRectF(0, 0, width, height))
+    painter.setLayoutDirection(direction)
+    _paint(painter, name, colour, QRectF(0, 0, width, height))
     painter.end()
     return pixmap
 
@@ -42,10 +66,16 @@ class _TintedIconEngine(QIconEngine):
         self._role = role
 
     def paint(self, painter: QPainter, rect: QRect, mode: QIcon.Mode, state: QIcon.State) -> None:
-        _renderer(self._name, self._colour(mode, state)).render(painter, QRectF(rect))
+        _paint(painter, self._name, self._colour(mode, state), QRectF(rect))
 
     def pixmap(self, size: QSize, mode: QIcon.Mode, state: QIcon.State) -> QPixmap:
-        return _render_pixmap(self._name, self._colour(mode, state), size.width(), size.height())
+        return _render_pixmap(
+            self._name,
+            self._colour(mode, state),
+            size.width(),
+            size.height(),
+            QGuiApplication.layoutDirection(),
+        )
 
     def _colour(self, mode: QIcon.Mode, state: QIcon.State) -> str:
         role = "muted" if mode == QIcon.Mode.Disabled else self._role
@@ -83,7 +113,7 @@ class IconLabel(QLabel):
 
     def paintEvent(self, event: QPaintEvent) -> None:
         painter = QPainter(self)  # not cached, because the screen's scale factor may change
-        _renderer(self._name, theme.colour(self._role)).render(painter, QRectF(self.rect()))
+        _paint(painter, self._name, theme.colour(self._role), QRectF(self.rect()))
         painter.end()
 
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from PySide6.QtCore import QRect, QSize, Qt
-from PySide6.QtWidgets import QLayout, QLayoutItem, QWidget
+from PySide6.QtWidgets import QLayout, QLayoutItem, QStyle, QWidget
+
+from lms_desktop.views.widgets.direction import mirrored
 
 GAP = 8
 MAX_COLUMN_GROWTH = 1.5
@@ -34,6 +36,9 @@ class _BaseLayout(QLayout):
     def _visible_items(self) -> list[QLayoutItem]:
         return [item for item in self._items if not item.isEmpty()]
 
+    def _place(self, item: QLayoutItem, rect: QRect) -> None:
+        item.setGeometry(mirrored(rect, self.geometry()))
+
     def hasHeightForWidth(self) -> bool:
         return True
 
@@ -41,7 +46,8 @@ class _BaseLayout(QLayout):
 class FlowLayout(_BaseLayout):
     """Right-aligned widgets that wrap onto further lines, based on Qt's flow layout example.
 
-    With `first_at_left`, the first widget is left-aligned, and with `align_left` all are.
+    With `first_at_left`, the first widget is left-aligned, and with `align_left` all are. The sides swap in a
+    right-to-left interface.
     """
 
     def __init__(
@@ -80,7 +86,7 @@ class FlowLayout(_BaseLayout):
                 size = item.sizeHint()
                 left -= size.width()
                 x = rect.left() if self._first_at_left and item is self._items[0] else left
-                item.setGeometry(QRect(x, top + (height - size.height()) // 2, size.width(), size.height()))
+                self._place(item, QRect(x, top + (height - size.height()) // 2, size.width(), size.height()))
                 left -= self._gap
             top += height + self._gap
 
@@ -136,7 +142,7 @@ class MasonryLayout(_BaseLayout):
     def setGeometry(self, rect: QRect) -> None:
         super().setGeometry(rect)
         for item, cell in self._cells(rect.width()):
-            item.setGeometry(cell.translated(rect.topLeft()))
+            self._place(item, cell.translated(rect.topLeft()))
 
     def _cells(self, width: int) -> list[tuple[QLayoutItem, QRect]]:
         if width not in self._cache:
@@ -169,7 +175,7 @@ class MasonryLayout(_BaseLayout):
 
 
 class ProseLayout(_BaseLayout):
-    """Limits one text widget to a readable line length."""
+    """Limits one text widget to a readable line length, on the side where its lines start."""
 
     def heightForWidth(self, width: int) -> int:
         return max(
@@ -184,9 +190,10 @@ class ProseLayout(_BaseLayout):
 
     def setGeometry(self, rect: QRect) -> None:
         super().setGeometry(rect)
-        self._items[0].setGeometry(
-            QRect(rect.topLeft(), QSize(min(rect.width(), MAX_TEXT_WIDTH), rect.height()))
-        )
+        text = self._items[0]
+        size = QSize(min(rect.width(), MAX_TEXT_WIDTH), rect.height())
+        start = Qt.AlignmentFlag.AlignLeading
+        text.setGeometry(QStyle.alignedRect(text.widget().layoutDirection(), start, size, rect))
 
 
 def _max_height(items: list[QLayoutItem]) -> int:

@@ -46,14 +46,17 @@ class RowMenu(QMenu):
         table = self._table
         dots = table.currentIndex().siblingAtColumn(table.rows.columnCount() - 1)
         table.scrollTo(dots)
-        self._open_at(table.visualRect(dots).bottomRight(), is_right_aligned=True)
+        cell = table.visualRect(dots)
+        self._open_at(cell.bottomLeft() if self.isRightToLeft() else cell.bottomRight(), ends_there=True)
 
-    def _open_at(self, point: QPoint, *, is_right_aligned: bool = False) -> None:
+    def _open_at(self, point: QPoint, *, ends_there: bool = False) -> None:
         row = self._table.selected_row()
         entries = () if row is None else self._list_entries(row)
         if not entries:
             return
         self.clear()
         add_menu_entries(self, self._prefix, entries)
-        offset = QPoint(self.sizeHint().width() if is_right_aligned else 0, 0)
+        offset = QPoint(self.sizeHint().width() if ends_there else 0, 0)
+        if self.isRightToLeft():  # The menu opens towards the left.
+            offset = -offset
         self.popup(self._table.viewport().mapToGlobal(point) - offset)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from PySide6.QtCore import QEvent, QPoint, QSize, Qt, Signal
 from PySide6.QtGui import QGuiApplication, QPainter, QPaintEvent, QResizeEvent
-from PySide6.QtWidgets import QAbstractButton, QFrame, QLabel, QPlainTextEdit, QSizePolicy, QWidget
+from PySide6.QtWidgets import QAbstractButton, QFrame, QLabel, QSizePolicy, QWidget
 
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import (
@@ -21,6 +21,7 @@ from lms_desktop.views.widgets.common import (
     relabel,
     wrap_layout,
 )
+from lms_desktop.views.widgets.direction import PlainTextEdit, displayed
 from lms_desktop.views.widgets.icons import IconLabel
 
 MESSAGE_HEIGHT = 32  # pixels, for two lines
@@ -75,7 +76,7 @@ class TwoLineLabel(QLabel):
     def paintEvent(self, event: QPaintEvent) -> None:
         with QPainter(self) as painter:
             self.drawFrame(painter)
-            painter.drawText(self.rect(), Qt.AlignmentFlag.AlignVCenter, "\n".join(self.lines()))
+            painter.drawText(self.rect(), Qt.AlignmentFlag.AlignVCenter, displayed("\n".join(self.lines())))
 
 
 class StatusMessage(Banner):
@@ -112,7 +113,7 @@ class StatusMessage(Banner):
     def show_details(self) -> None:
         """Open the whole message above the bar, with a button that copies it."""
         text = self.details_text()
-        view = named(QPlainTextEdit(), f"{self.NAME}.details_text", _("Details"))
+        view = named(PlainTextEdit(), f"{self.NAME}.details_text", _("Details"))
         view.setPlainText(text)
         view.setReadOnly(True)
         clipboard = QGuiApplication.clipboard()

@@ -18,6 +18,7 @@ from PySide6.QtCore import (
     QModelIndex,
     QPersistentModelIndex,
     QPoint,
+    QRect,
     QRectF,
     QSize,
     Qt,
@@ -40,7 +41,6 @@ from PySide6.QtWidgets import (
     QAbstractItemView,
     QHeaderView,
     QStyle,
-    QStyledItemDelegate,
     QStyleOptionViewItem,
     QTableView,
     QToolTip,
@@ -50,6 +50,7 @@ from PySide6.QtWidgets import (
 from lms_desktop.i18n import _
 from lms_desktop.text.folding import fold_text
 from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
+from lms_desktop.views.widgets.direction import BidiDelegate, displayed, mirrored
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.view_state import TableViewState, ViewStateMixin, pop_view_state
@@ -302,7 +303,7 @@ def _grow_towards(widths: dict[int, int], targets: dict[int, int], available: in
         widths[number] = min(targets[number], widths[number] + share)
 
 
-class PillDelegate(QStyledItemDelegate):
+class PillDelegate(BidiDelegate):
     """Paints cells that have a tone as coloured status pills."""
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
@@ -334,13 +335,14 @@ class PillDelegate(QStyledItemDelegate):
         available = option.rect.width() - 2 * PADDING
         width = min(metrics.horizontalAdvance(text) + 20, available)
         left = option.rect.left() + PADDING
-        box = QRectF(left, option.rect.center().y() - 10 + 0.5, width, 21)
+        box = QRectF(mirrored(QRect(left, option.rect.center().y() - 10, width, 21), option.rect))
+        box.translate(0, 0.5)
         painter.setPen(Qt.PenStyle.NoPen)
         painter.setBrush(QColor(background))
         painter.drawRoundedRect(box, 10, 10)
         painter.setPen(QColor(foreground))
         elided = metrics.elidedText(text, Qt.TextElideMode.ElideRight, int(width - 18))
-        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, elided)
+        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, displayed(elided))
         painter.restore()
 
     def helpEvent(
@@ -560,6 +562,17 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         selected = self.selected_rows()
         return selected[0] if selected else None
 
+    def selectRow(self, row: int) -> None:
+        """Select only this row. Qt's own method can do nothing in a right-to-left table."""
+        column = next(number for number in range(len(self.rows.columns)) if not self.isColumnHidden(number))
+        index = self.rows.index(row, column)
+        if index.isValid() and self.selectionMode() != QAbstractItemView.SelectionMode.NoSelection:
+            scrolled = self.horizontalScrollBar().value()
+            flags = QItemSelectionModel.SelectionFlag
+            self.selectionModel().setCurrentIndex(index, flags.NoUpdate)
+            self.selectionModel().select(index, flags.ClearAndSelect | flags.Rows)
+            self.horizontalScrollBar().setValue(scrolled)
+
     def select(self, row_id: Any) -> None:
         """Select and scroll to the row with this identity, if there is one."""
         for number, row in enumerate(self.rows.rows):
@@ -594,7 +607,9 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         """Return the link whose icon is at a point of the viewport, with its row."""
         index = self.indexAt(point)
         link = self.rows.columns[index.column()].link if index.isValid() else None
-        if link is None or point.x() - self.visualRect(index).left() >= PADDING + LINK_ICON_SIZE:
+        cell = self.visualRect(index)
+        icon_area = QRect(cell.left(), cell.top(), PADDING + LINK_ICON_SIZE, cell.height())
+        if link is None or not mirrored(icon_area, cell).contains(point):
             return None
         row = self.rows.row_at(index.row())
         return (link, row) if link.describe(row) else None

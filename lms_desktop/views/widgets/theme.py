@@ -20,7 +20,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from lms_desktop.documents.fonts import TEXT_FONTS, load_bundled_fonts
 from lms_desktop.i18n import N_
 from lms_desktop.resources import resource
-from lms_desktop.views.widgets.mnemonics import MnemonicStyle
+from lms_desktop.views.widgets.direction import BidiStyle
 
 POINT_SIZE = 10.5
 FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter", *TEXT_FONTS)
@@ -124,11 +124,11 @@ class Theme(QObject):
         app.styleHints().setColorScheme(
             SCHEMES.get(choice, Qt.ColorScheme.Unknown)
         )  # title bars, file dialogs
-        before = style_sheet(self.palette)
+        before = [_style_sheet(self.palette, is_rtl) for is_rtl in (False, True)]
         self.palette = PALETTES.get(choice) or _system_palette(app)
         app.setPalette(_qt_palette(self.palette))
         for window in app.topLevelWidgets():
-            if window.styleSheet() == before:
+            if window.styleSheet() in before:
                 self.apply_to(window)
         self.changed.emit()
 
@@ -184,7 +184,7 @@ def course_colour(course: int, colour: int | None) -> str:
 def make_application() -> QApplication:
     """Create the QApplication with the Fusion style and the UI font. Call it only once."""
     app = QApplication(["lms-desktop"])
-    app.setStyle(MnemonicStyle(app))
+    app.setStyle(BidiStyle(app))
     app.setQuitOnLastWindowClosed(False)
     load_bundled_fonts()
     font = QFont()
@@ -195,10 +195,16 @@ def make_application() -> QApplication:
     return app
 
 
-@lru_cache(1)
 def style_sheet(palette: Palette) -> str:
     """Render `resources/theme.qss` with a palette's colours, the font and the icon path."""
+    return _style_sheet(palette, QApplication.isRightToLeft())
+
+
+@lru_cache(2)
+def _style_sheet(palette: Palette, is_rtl: bool) -> str:
     names = {
+        "start": "right" if is_rtl else "left",
+        "end": "left" if is_rtl else "right",
         "icons": resource("icons").as_posix(),
         "font": f"{POINT_SIZE}pt " + ", ".join(f'"{name}"' for name in FONTS),
     }

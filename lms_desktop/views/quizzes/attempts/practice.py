@@ -35,6 +35,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import form_field, text_edit
+from lms_desktop.views.widgets.direction import logical_margins
 from lms_desktop.views.widgets.focus import tab_order
 
 MAX_KEPT_ROUNDS: Final = 20
@@ -93,7 +94,7 @@ class PracticePage(Page):
         is_narrow = self.window().width() < NARROW_WIDTH
         directions = QBoxLayout.Direction
         self._panes.setDirection(directions.TopToBottom if is_narrow else directions.LeftToRight)
-        self._hint_pane.layout().setContentsMargins(24 if is_narrow else 0, 24, 24, 24)
+        self._hint_pane.layout().setContentsMargins(logical_margins(24 if is_narrow else 0, 24, 24, 24))
 
     async def load(self) -> None:
         await self.round.load()

@@ -6,16 +6,19 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QWheelEvent
-from PySide6.QtWidgets import QLineEdit, QWidget
+from PySide6.QtGui import QGuiApplication, QShowEvent, QWheelEvent
+from PySide6.QtWidgets import QLabel, QLineEdit, QWidget
 
 from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.locales import Locale
+from lms_desktop.text.bidi import is_paragraph_rtl
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
+from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import named, vbox
+from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.fields import DropDown
 
 MAX_DROP_DOWN_CHARS = 60
@@ -114,6 +117,20 @@ class AnswerWidget(QWidget):
 
     def build(self) -> None:
         self.body.addWidget(self.rich_text("text", self.prompt.text))
+
+    def showEvent(self, event: QShowEvent) -> None:
+        """Lay out the question in its own direction, with each text on the side of its input."""
+        texts = self.findChildren(ItemText)
+        wording = " ".join(text.toPlainText() for text in texts)
+        is_rtl = is_paragraph_rtl(wording, in_rtl=is_course_rtl(self))
+        self.setLayoutDirection(layout_direction(is_rtl))
+        for text in texts:
+            if text is not self.question:
+                text.fix_direction(is_rtl)
+        if is_rtl != QGuiApplication.isRightToLeft():  # `BidiStyle` aligns labels by the interface.
+            for caption in self.findChildren(QLabel):
+                caption.setAlignment(Qt.AlignmentFlag.AlignTrailing | Qt.AlignmentFlag.AlignVCenter)
+        super().showEvent(event)
 
     def rich_text(self, name: str, text: str) -> ItemText:
         return ItemText(f"{self.prefix}.{name}", text, self.prompt.images)

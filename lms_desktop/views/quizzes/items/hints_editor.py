@@ -20,6 +20,7 @@ from lms_desktop.views.quizzes.items.body_editor import BodyEditor, ItemTextEdit
 from lms_desktop.views.quizzes.items.registry import TYPE_WIDGETS
 from lms_desktop.views.widgets.common import button, clear_layout, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.dialogs import form_field, line_edit
+from lms_desktop.views.widgets.direction import BidiDelegate
 from lms_desktop.views.widgets.layouts import FlowLayout
 
 _NAME: Final = "item_dialog.hints"
@@ -70,6 +71,7 @@ class HintsEditor(QWidget):
         self._locale = locale
         self._form: _HintForm | None = None
         self.list = named(QListWidget(), f"{_NAME}.list", _("Hints"))
+        self.list.setItemDelegate(BidiDelegate(self.list))
         self.list.setFixedHeight(LIST_HEIGHT)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.list.currentRowChanged.connect(self._show_selected)

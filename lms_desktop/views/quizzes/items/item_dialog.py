@@ -36,6 +36,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.direction import logical_margins
 from lms_desktop.views.widgets.fields import make_completer
 
 CHROME_HEIGHT = 290  # pixels of the dialog around its tabs
@@ -149,7 +150,7 @@ class ItemDialog(Dialog):
         )
         for title, parts in tabs:
             page = ScrollPage(*parts, None, gap=12, padding=0)
-            page.body.setContentsMargins(0, 12, 8, 0)
+            page.body.setContentsMargins(logical_margins(0, 12, 8, 0))
             self.tabs.addTab(page, title)
         # The tabs scroll instead of growing, so that the dialog and its buttons stay where they are.
         room = self._available_size().height() - CHROME_HEIGHT

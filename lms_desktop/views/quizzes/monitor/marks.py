@@ -62,7 +62,8 @@ class MarkEditor(QWidget):
         for field in (self.points, self._comment):
             field.textEdited.connect(lambda _text: self._timer.start())
             field.editingFinished.connect(self.flush)
-        row = hbox(self.points, label(f"/ {format_points(self._maximum)}", "muted"), self._comment, stretch=2)
+        maximum = hbox(label("/", "muted"), label(format_points(self._maximum), "muted"), gap=4)
+        row = hbox(self.points, maximum, self._comment, stretch=2)
         self._column = vbox(row, self._error)
         self.setLayout(self._column)
         if earlier is not None and earlier.points is not None:

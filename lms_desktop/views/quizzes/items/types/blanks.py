@@ -2,11 +2,11 @@
 
 from functools import partial
 from html import escape
-from typing import Any
+from typing import Any, cast
 
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, QSize, Qt
-from PySide6.QtGui import QImage, QMoveEvent, QResizeEvent, QShowEvent, QTextCursor
+from PySide6.QtGui import QImage, QMoveEvent, QResizeEvent, QShowEvent, QTextCursor, QTextLine
 from PySide6.QtWidgets import QPushButton, QSpinBox, QWidget
 
 from lms_desktop.assessment.numbers import delocalise_numbers
@@ -17,6 +17,7 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.documents.preview.content import CodeBlock, Embed, Formula, Markup
 from lms_desktop.i18n import N_, _
+from lms_desktop.text.bidi import has_right_to_left
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget, OptionInput, TextInput, captioned
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor
 from lms_desktop.views.quizzes.items.item_text import ItemText
@@ -75,7 +76,23 @@ class _TextWithBlanks(ItemText):
                 start = QTextCursor(cursor)
                 start.setPosition(cursor.selectionStart())
                 line = self.cursorRect(start)
-                field.move(self.pos() + QPoint(line.left() + GAP_PX, line.center().y() - field.height() // 2))
+                left = line.left() + self._offset_of_image(start)
+                field.move(self.pos() + QPoint(left + GAP_PX, line.center().y() - field.height() // 2))
+
+    def _offset_of_image(self, start: QTextCursor) -> int:
+        """Return the pixels from a cursor to the left edge of the next image. Mixed directions part them."""
+        block = start.block()
+        position = start.positionInBlock()
+        line = block.layout().lineForTextPosition(position)
+        is_mixed = self.isRightToLeft() or has_right_to_left(block.text())
+        if not is_mixed or not line.isValid():
+            return 0
+        cursor_x, _position = cast(tuple[float, int], line.cursorToX(position))
+        text = line.naturalTextRect().toRect()
+        for x in range(text.left() + 1, text.right()):
+            if line.xToCursor(x, QTextLine.CursorPosition.CursorOnCharacter) == position:
+                return round(x - cursor_x)
+        return 0
 
     def showEvent(self, event: QShowEvent) -> None:
         super().showEvent(event)

@@ -1,16 +1,17 @@
 """Essays."""
 
 from PySide6.QtCore import QSize, QTimer
-from PySide6.QtWidgets import QPlainTextEdit, QSizePolicy
+from PySide6.QtWidgets import QSizePolicy
 
 from lms_desktop.assessment.prompts import MAX_ESSAY_LENGTH
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.views.quizzes.items.answer_widget import AnswerWidget
 from lms_desktop.views.quizzes.items.body_editor import BodyEditor
 from lms_desktop.views.widgets.common import Banner, add_to_layout, label, named
+from lms_desktop.views.widgets.direction import PlainTextEdit
 
 
-class EssayInput(QPlainTextEdit):
+class EssayInput(PlainTextEdit):
     """A plain text field that grows with its text."""
 
     def __init__(self, object_name: str, title: str, *, lines: int) -> None:
