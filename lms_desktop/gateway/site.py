@@ -2,7 +2,8 @@
 
 The page runs this installation's own modules. `python.bin` concatenates them with their dependencies and the
 standard library, and `python.json` lists their paths and sizes. They are bytecode if `precompile` can run,
-and otherwise sources. Installers contain a finished site.
+and otherwise sources. `languages/` has such a pair for each language's catalogue and locale data, so that a
+device downloads only its own. Installers contain a finished site.
 """
 
 import base64
@@ -25,7 +26,7 @@ from filelock import FileLock
 from lms_desktop.config import APP_NAME
 from lms_desktop.gateway.assets import ASSETS, SiteError, read_asset
 from lms_desktop.gateway.precompile import Files, Precompiler, digest_files, find_nodejs, write_files
-from lms_desktop.i18n import N_, _, available_languages
+from lms_desktop.i18n import N_, SOURCE_LANGUAGE, _, available_languages, find_language, is_right_to_left
 from lms_desktop.resources import resource
 from lms_desktop.system import filesystem
 from lms_desktop.text.mathjax import PARSER_SCRIPTS
@@ -51,8 +52,8 @@ _MESSAGES: Final = {
 """What the page must be able to say without Python."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
 _STDLIB: Final = "vendor/python_stdlib.zip"
-_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload(); import webvtt"
-"""Imports what every visit needs, and the library for subtitles."""
+_PROGRAM: Final = "from lms_desktop.web.browser import preload; preload('fr'); import webvtt"
+"""Imports what every visit needs, also with a catalogue, and the library for subtitles."""
 _NEVER_IMPORTED_LATER: Final = re.compile(
     r"python/(lms_desktop|babel/messages"
     r"|_pyrepl|argparse|bdb|cmd|compileall|configparser|doctest|email|ftplib|http|imaplib|mailbox"
@@ -162,6 +163,7 @@ def _translate_messages() -> bytes:
     for tag in available_languages():
         catalogue = gettext.translation("messages", resource("translations"), [tag], fallback=True)
         catalogues[tag] = {name: catalogue.gettext(text) for name, text in _MESSAGES.items()}
+        catalogues[tag]["direction"] = "rtl" if is_right_to_left(tag) else "ltr"
     return f"export const catalogues = {json.dumps(catalogues)};\n".encode()
 
 
@@ -195,21 +197,29 @@ def _brotli_copies(files: Files, precompiler: Precompiler) -> Files:
     return {f"{name}.br": copy for name, data in large.items() if (copy := precompiler.compress(data))}
 
 
+def _bundle_name(path: str) -> str:
+    match = re.match(r"python/(?:resources/translations|babel/locale-data)/(\w+)", path)
+    language = find_language(match[1]) if match else None
+    return "python" if language in (None, SOURCE_LANGUAGE) else f"languages/{language}"
+
+
 def _bundle(files: Files) -> Files:
     """Pack the Python files, and adapt the assets to being loaded without a JavaScript bundler."""
     site = {}
-    library = {}
+    bundles: dict[str, Files] = {}
     for name, data in sorted(files.items()):
         if name.startswith("python/"):
-            library[name.removeprefix("python/")] = data
+            bundles.setdefault(_bundle_name(name), {})[name.removeprefix("python/")] = data
         else:
             site[name] = data
-    index = {"version": digest_files(files), "files": [(name, len(data)) for name, data in library.items()]}
+    version = digest_files(files)
+    for bundle, library in bundles.items():
+        index = {"version": version, "files": [(name, len(data)) for name, data in library.items()]}
+        site[f"{bundle}.json"] = json.dumps(index).encode()
+        site[f"{bundle}.bin"] = b"".join(library.values())
     wrappers = "vendor/libsodium-wrappers.mjs"
     notices = (f"{asset.name} {asset.version}: {asset.licence}\n" for asset in ASSETS)
     return site | {
-        "python.json": json.dumps(index).encode(),
-        "python.bin": b"".join(library.values()),
         wrappers: site[wrappers].replace(b'from"libsodium"', b'from"./libsodium.mjs"'),
         "licences/index.txt": "".join(notices).encode(),
     }

@@ -76,6 +76,7 @@ class App:
         self.status = DeviceStatus("connecting")
         self.uploads = UploadQueue(storage, folder, self._owner, self.session, self.emit)
         self.screens = ScreenCache(storage)
+        self.is_course_rtl = False  # for the open screen, whose parts load separately
         self.prefetch_lock = asyncio.Lock()
         self.new_replies: dict[int, float] = {}
         """When each reply in a discussion was last shown as unread, in monotonic seconds."""

@@ -1,6 +1,6 @@
 """Connects `App` to the browser: WebSockets, IndexedDB and the page's messages. Importable only in Pyodide.
 
-from the page   {type: "start", language, link}, {type: "wake", link},
+from the page   {type: "start", link}, {type: "wake", link},
                 {type: "call", id, name, parameters}, {type: "cancel", id}
 to the page     {id, result}, {id, progress}, {id, error}, {event, detail}
 """
@@ -25,7 +25,7 @@ from lms_desktop import web
 from lms_desktop.client.errors import FileWriteError, NodeUnreachableError
 from lms_desktop.client.files.preflight import check_size, file_problem_error
 from lms_desktop.errors import UserFacingError
-from lms_desktop.i18n import _, available_languages, format_integer, set_language
+from lms_desktop.i18n import _, format_integer, set_language
 from lms_desktop.protocol import local
 from lms_desktop.protocol.gateway import API_PATH
 from lms_desktop.protocol.rpc import Reply
@@ -34,6 +34,8 @@ from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.queries import QUERIES
 from lms_desktop.text.markdown import markdown_to_html
 from lms_desktop.web.app import App, unexpected_error
+from lms_desktop.web.direction import with_directions
+from lms_desktop.web.elements import Element
 from lms_desktop.web.photos import MAX_PIXELS, ReducedImage
 from lms_desktop.web.uploads import ChosenFile
 
@@ -144,7 +146,6 @@ class PageBridge:
         """Handle one message from the page."""
         match message.type:
             case "start":
-                set_language(message.language)
                 self._app.wake(message.link)
                 self._running = asyncio.create_task(self._app.run())
             case "wake":
@@ -165,7 +166,10 @@ class PageBridge:
             parameters = await _from_js(message.parameters.to_py())
             if "progress" in inspect.signature(function).parameters:
                 parameters["progress"] = lambda value: _post(id=message.id, progress=value)
-            _post(id=message.id, result=await function(self._app, **parameters))
+            result = await function(self._app, **parameters)
+            if isinstance(result, Element):
+                result = with_directions(result, is_course_rtl=self._app.is_course_rtl)
+            _post(id=message.id, result=result)
         except UserFacingError as error:
             _post(id=message.id, error=_describe(error))
         except Exception:
@@ -173,10 +177,10 @@ class PageBridge:
             _post(id=message.id, error=_describe(unexpected_error()))
 
 
-def preload() -> None:
-    """Do ahead of time what is the same on every visit, for worker.js to take a snapshot.
+def preload(language: str = "en") -> None:
+    """Do ahead of time what is the same on every visit in a language, for worker.js to take a snapshot.
 
-    Neither this nor any import may use JavaScript objects, the language, the clock or random numbers.
+    Neither this nor any import may use JavaScript objects, the clock or random numbers.
     """
     for module in pkgutil.walk_packages(web.__path__, "lms_desktop.web."):
         importlib.import_module(module.name)
@@ -184,10 +188,9 @@ def preload() -> None:
     for kind in (*rows, local.Event, local.RowsPage, Reply):
         msgspec.msgpack.Decoder(kind)  # msgspec resolves a record's annotations on first use
     markdown_to_html("")
-    for language in available_languages():
-        set_language(language)
-        format_time_with_zone(0, "UTC")
-        format_integer(0)
+    set_language(language)
+    format_time_with_zone(0, "UTC")
+    format_integer(0)
     gc.collect()
     gc.freeze()
     gc.enable()  # it is off during the imports, which leave little garbage

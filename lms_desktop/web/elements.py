@@ -132,11 +132,14 @@ def course_class(course: int, colour: int | None) -> str:
     return f"course{course % COURSE_COLOURS if colour is None else colour}"
 
 
-def screen(title: str, *content: Content, subtitle: str = "", back: str = "") -> Element:
-    """Build a screen. `back` is where its Back button leads if the screen was opened directly."""
+def screen(title: str, *content: Content, subtitle: str = "", back: str = "", course: int = 0) -> Element:
+    """Build a screen. `back` is where its Back button leads if the screen was opened directly.
+
+    Its content follows the direction of `course`, or else of the interface.
+    """
     button = back and h("a.icon-button", icon("back"), href=back, aria_label=_("Back"), data_back=True)
     heading = h("div", h("h1", title, tabindex=-1, dir="auto"), subtitle and h("p.muted", subtitle))
-    return h("div.screen", h("header", button, heading), content)
+    return h("div.screen", h("header", button, heading), content, data_course=str(course) if course else None)
 
 
 def card(title: str, *content: Content, **attrs: object) -> Element:

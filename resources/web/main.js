@@ -2,16 +2,13 @@
 // See lms_desktop/web/elements.py for the attributes `part`, `action`, `input` and `file`.
 
 import { call, subscribe } from "./runtime.js";
-import { catalogues } from "./messages.js";
+import { languageTag, messages } from "./language.js";
 import { attrsOf, h, patch } from "./render.js";
 import { formatAge, readCopy } from "./screen-cache.js";
 import { saveFile, showFile } from "./viewer.js";
 
 const MAX_TAP_MS = 1000;
 const byId = (id) => document.getElementById(id);
-const preferred = navigator.language.split("-")[0].toLowerCase();
-const language = preferred in catalogues ? preferred : "en";
-const messages = catalogues[language];
 const parts = new Map(); // node -> its loading state
 const lifetimes = new Map(); // node -> AbortController
 const otherTabs = new BroadcastChannel("forms"); // a stale form would overwrite the work that they have saved
@@ -110,7 +107,7 @@ function showAge() {
   const { updated, isCopy, hasFailed } = parts.get(node) ?? {};
   const isOffline = status.state === "offline";
   const template = isOffline ? messages.offline : hasFailed ? messages.outdated : isCopy && messages.updating;
-  const text = updated && template ? template.replace("{when}", formatAge(updated, language) || messages.now) : "";
+  const text = updated && template ? template.replace("{when}", formatAge(updated, languageTag) || messages.now) : "";
   if (byId("age").textContent !== text) byId("age").textContent = text;
   byId("age").className = isOffline || hasFailed ? "warning" : "";
   node?.toggleAttribute("data-stored", Boolean(isCopy));
@@ -296,7 +293,16 @@ document.addEventListener("keydown", (event) => {
   event.target.form.requestSubmit();
 });
 
-document.documentElement.lang = language;
+document.addEventListener("copy", (event) => {
+  const selected = String(getSelection());
+  const text = selected.replace(/[\u2066-\u2069]/g, ""); // the isolates of lms_desktop/web/direction.py
+  if (text === selected) return;
+  event.clipboardData.setData("text/plain", text);
+  event.preventDefault();
+});
+
+document.documentElement.lang = languageTag;
+document.documentElement.dir = messages.direction;
 document.querySelector("#splash p").textContent = messages.loading;
 history.scrollRestoration = "manual";
 history.replaceState({ isFirst: true }, "");

@@ -1,5 +1,7 @@
 // The page's interface to Python, which runs in a worker. See lms_desktop/web/browser.py for the messages.
 
+import { language } from "./language.js";
+
 const calls = new Map();
 const events = new EventTarget();
 let lastId = 0;
@@ -78,7 +80,7 @@ function takePairingLink() {
  * this page has loaded its own release, so the next one can take over for later loads.
  */
 async function followReleases() {
-  const registration = await navigator.serviceWorker.register("service-worker.js");
+  const registration = await navigator.serviceWorker.register(`service-worker.js?language=${language}`);
   const activate = () => registration.waiting?.postMessage("activate");
   const watch = () => registration.installing?.addEventListener("statechange", activate);
   const check = () => document.hidden || registration.update().catch(console.info);
@@ -91,11 +93,11 @@ async function followReleases() {
 
 async function start() {
   const link = takePairingLink();
-  const python = new Worker("worker.js", { type: "module" });
+  const python = new Worker("worker.js", { type: "module", name: language });
   python.onmessage = receive;
   python.onerror = (event) => fail(event.message ?? "worker.js could not be loaded");
   python.addEventListener("message", () => followReleases().catch(console.info), { once: true });
-  python.postMessage({ type: "start", language: navigator.language, link });
+  python.postMessage({ type: "start", link });
   return python;
 }
 

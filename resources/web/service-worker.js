@@ -3,10 +3,14 @@
 
 const PREFIX = `site ${registration.scope} `;
 const CACHE = PREFIX + RELEASE.version;
+const LANGUAGE = new URL(location).searchParams.get("language") ?? "";
+
+/** Of the language packs, keep only the reader's. Release 0.1.0 registered without a language, and gets all. */
+const isNeeded = ([path]) => !path.startsWith("languages/") || path.startsWith(`languages/${LANGUAGE}`);
 
 async function install() {
   // The hashes make the installation fail, and be repeated later, if the host has only part of the release.
-  const requests = Object.entries(RELEASE.files).map(
+  const requests = Object.entries(RELEASE.files).filter(isNeeded).map(
     ([path, hash]) =>
       new Request(path === "index.html" ? "./" : path, { cache: "no-cache", integrity: `sha256-${hash}` }),
   );

@@ -23,16 +23,26 @@ async function download(path) {
   return response;
 }
 
-/** Return the release's version, and Python's library as [path, bytes] pairs. */
-async function loadLibrary() {
+/** Return the release's version, and a bundle of Python's library as [path, bytes] pairs. */
+async function loadBundle(name) {
   const [index, buffer] = await Promise.all([
-    download("python.json").then((response) => response.json()),
-    download("python.bin").then((response) => response.arrayBuffer()),
+    download(`${name}.json`).then((response) => response.json()),
+    download(`${name}.bin`).then((response) => response.arrayBuffer()),
   ]);
   let end = 0;
   const files = index.files.map(([path, size]) => [LIBRARY + path, new Uint8Array(buffer, (end += size) - size, size)]);
-  if (end !== buffer.byteLength) throw new Error("python.bin belongs to another release");
+  if (end !== buffer.byteLength) throw new Error(`${name}.bin belongs to another release`);
   return { version: index.version, files };
+}
+
+/** Return the language that this worker is named after, with its files. Without them, as offline, use English. */
+async function loadLanguage() {
+  try {
+    if (self.name !== "en") return { language: self.name, ...(await loadBundle(`languages/${self.name}`)) };
+  } catch (error) {
+    console.warn("Falling back to English.", error);
+  }
+  return { language: "en", files: [] };
 }
 
 /** Create files without copying their contents, or resolving each of their paths as FS.writeFile would. */
@@ -68,11 +78,11 @@ function startPython(files, options) {
   });
 }
 
-async function startFromScratch(files, key) {
+async function startFromScratch(files, key, language) {
   // Pyodide waits forever if it cannot fetch or compile this, so fail here instead.
   await WebAssembly.compileStreaming(download("vendor/pyodide.asm.wasm"));
   const pyodide = await startPython(files, { _makeSnapshot: true });
-  pyodide.runPython("import gc; gc.disable(); from lms_desktop.web.browser import preload; preload()");
+  pyodide.runPython(`import gc; gc.disable(); from lms_desktop.web.browser import preload; preload("${language}")`);
   saveSnapshot(key, pyodide.makeMemorySnapshot()).catch(console.warn);
   return pyodide;
 }
@@ -85,16 +95,17 @@ async function saveSnapshot(key, snapshot) {
 const connect = (pyodide) => pyodide.pyimport("lms_desktop.web.browser").PageBridge();
 
 async function start() {
-  const [{ version, files }] = await Promise.all([loadLibrary(), sodium.ready]);
+  const [library, pack] = await Promise.all([loadBundle("python"), loadLanguage(), sodium.ready]);
+  const files = [...library.files, ...pack.files];
   Object.assign(globalThis, { gateway, photos, sodium, storage });
-  const key = `snapshot-${version}`;
+  const key = `snapshot-${library.version}-${pack.language}`;
   try {
     const cached = await caches.match(key, { cacheName: SNAPSHOTS });
     if (cached) return connect(await startPython(files, { _loadSnapshot: await cached.arrayBuffer() }));
   } catch (error) {
     console.warn("Replacing the snapshot.", error);
   }
-  return connect(await startFromScratch(files, key));
+  return connect(await startFromScratch(files, key, pack.language));
 }
 
 const bridge = start();

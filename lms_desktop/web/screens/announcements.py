@@ -41,6 +41,7 @@ async def show(app: App, announcement: int) -> Element:
         item.new and h("div", part("announcements.mark_seen", announcement=announcement), hidden=True),
         subtitle=joined(item.author_name, _byline(session, item)),
         back=link("announcements"),
+        course=item.course,
     )
 
 

@@ -131,6 +131,7 @@ def _screen(details: api.AssignmentDetails, shortcut: Content, *content: Content
         h("div", seen, hidden=True, id=f"seen{status.released}"),
         subtitle=status.course_title,
         back=link("course", details.row.course),
+        course=details.row.course,
     )
 
 

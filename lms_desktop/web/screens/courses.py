@@ -69,6 +69,7 @@ async def show(app: App, course: int) -> Element:
         storable_with_dates(plan_rows, lambda: plan_rows(is_copy=True)),
         subtitle=joined(content.code, format_progress(done, total) if total else ""),
         back=link("courses"),
+        course=course,
     )
 
 
@@ -132,6 +133,7 @@ async def show_material(app: App, material: int) -> Element:
         h("div", part("courses.mark_read", material=material), hidden=True),
         subtitle=plan.course.content.title,
         back=link("course", item.course),
+        course=item.course,
     )
 
 

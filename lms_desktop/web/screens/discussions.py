@@ -103,6 +103,7 @@ async def _build_screen(
         h("div.actions", link_button(_("Instructions"), start, "discussion")),
         await _build_page(app, discussion, only, target),
         back=start,
+        course=topic.course,
     )
 
 

@@ -224,13 +224,16 @@ async def show_answers(app: App, assignment: int) -> Element:
         (_answer_card(answer, assignment, can_contest=can_contest) for answer in answers),
         subtitle=details.row.content.title,
         back=link("grade", assignment),
+        course=details.row.course,
     )
 
 
 def _answer_card(answer: OwnAnswer, assignment: int, *, can_contest: bool) -> Element:
     item = answer.scored.prompt.item
     result = answer.scored.result
-    options = (h("div.option", h("strong", letter), render_item(text)) for letter, text in answer.options)
+    options = (
+        h("div.option", h("strong", letter), render_item(text), dir="auto") for letter, text in answer.options
+    )
     actions = (
         answer.place is not None and link_button(_("Show on script"), link("answer", assignment, item)),
         can_contest and link_button(_("Request a regrade"), link("regrade", assignment, item)),

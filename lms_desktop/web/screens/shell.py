@@ -5,9 +5,12 @@ import inspect
 from collections.abc import Awaitable, Callable
 from typing import Final
 
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import ClientError, InvalidInputError
-from lms_desktop.i18n import N_, _
+from lms_desktop.i18n import N_, _, is_right_to_left
+from lms_desktop.text.bidi import has_right_to_left
 from lms_desktop.web.app import App
+from lms_desktop.web.direction import with_directions
 from lms_desktop.web.elements import (
     Effect,
     Element,
@@ -66,6 +69,22 @@ _TABS: Final = (
 
 async def show(app: App, *, route: str) -> Element:
     """Return the screen at `route`, such as "course/12", and store what may be stored of it."""
+    content = await _build_and_store(app, route)
+    app.is_course_rtl = await _is_course_rtl(app, content)
+    return content
+
+
+async def _is_course_rtl(app: App, content: Element) -> bool:
+    course = int(content.attrs.get("data-course", 0))
+    if not course:
+        return is_right_to_left()
+    session = await app.session()
+    if course not in session.course_locales and has_right_to_left(content.text):  # It costs a round trip.
+        await list_courses(session, archived=True)
+    return session.course_locale(course).is_right_to_left
+
+
+async def _build_and_store(app: App, route: str) -> Element:
     try:
         content = await _build(app, route)
     except InvalidInputError:
@@ -73,6 +92,7 @@ async def show(app: App, *, route: str) -> Element:
         raise
     copy = take_copy(content)
     if copy is not None and route.partition("/")[0] in STORED_ROUTES:
+        copy = with_directions(copy, is_course_rtl=await _is_course_rtl(app, content))
         await app.store_screen(link(route), copy)
     return content
 
@@ -94,7 +114,7 @@ async def prefetch(app: App) -> None:
 async def _recent_copy(app: App, route: str, max_age_s: float) -> Element | None:
     if await app.screens.load(link(route), max_age_s) is None:
         with contextlib.suppress(InvalidInputError):
-            await show(app, route=route)
+            await _build_and_store(app, route)
     return await app.screens.load(link(route), max_age_s)
 
 

@@ -133,6 +133,7 @@ async def show(app: App, course: int = 0, assignment: int = 0) -> Element:
         disclosure(_("Unsafe or in crisis? Get help"), _help(get_safety_message(session), topic, "")),
         subtitle=subject.content.title,
         back=link("tutor"),
+        course=course,
     )
 
 
