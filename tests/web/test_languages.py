@@ -41,7 +41,7 @@ async def assert_from_the_left(page: Page, *words: str) -> None:
     ("locale", "language", "direction"),
     [
         ("ar-EG", "ar", "rtl"),
-        ("pt-AO", "pt-BR", "ltr"),
+        pytest.param("pt-AO", "pt-BR", "ltr", marks=pytest.mark.slow),
         pytest.param("es-419", "es", "ltr", marks=pytest.mark.slow),
         pytest.param("hi-IN", "hi", "ltr", marks=pytest.mark.slow),
     ],
@@ -72,6 +72,9 @@ def test_an_arabic_course_in_the_language_of_the_browser(
             await assert_from_the_left(page, "Wholly", "الوظيفة", "العضو")
             await assert_from_the_left(page, "print", "مرحبا")
             assert await page.evaluate("document.documentElement.scrollWidth") <= 390
+            assert await page.locator("nav a").evaluate_all(
+                "(tabs) => tabs.every((tab) => tab.scrollWidth <= tab.clientWidth)"
+            ), "the labels of tabs do not overlap"
             await wait_until_cached(page)
             assert await page.evaluate(CACHED_PACKS) == [language.replace("-", "_")]
 
