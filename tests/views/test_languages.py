@@ -15,11 +15,16 @@ from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.tables import PADDING, Table
+from tests.screens.attempts import capture_attempt
+from tests.screens.item_bank import item_bank_screens
 from tests.screens.languages import PSEUDO, PseudoCatalogue, use_language
+from tests.screens.paper_scoring import paper_scoring_screens
+from tests.screens.quiz_results import quiz_result_screens
+from tests.screens.workspace import workspace_screens
 from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
 from tests.views.clipping import find_clipped_text
-from tests.views.school import WINDOW_SIZE
+from tests.views.school import SEED_TIMEOUT_S, WINDOW_SIZE
 from tests.views.test_accessibility import DIALOGS, MACHINE_BY_USER, first_course, reachable_routes
 from tests.views.test_screen_tour import TOUR_TIMEOUT_S, Inspector, format_problems, run_tour
 
@@ -110,10 +115,10 @@ def test_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username: str) 
 
 
 class LanguageInspector(Inspector):
-    """Checks scenes of the screenshot tour, including their tables."""
+    """Checks scenes of the screenshot tour."""
 
     def find_problems(self, root: QWidget) -> list[str]:
-        return [*find_mnemonic_clashes(root), *find_clipped_text(root), *find_clipped_columns(root)]
+        return [*find_mnemonic_clashes(root), *find_clipped_text(root)]
 
     def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
         super().capture(name, widget, dialog)
@@ -150,3 +155,30 @@ def test_pseudo_language_fits_and_students_see_only_student_strings(
     inspector = LanguageInspector(WINDOW_SIZE)
     run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
     assert not inspector.problems, format_problems(inspector)
+
+
+class ColumnInspector(Inspector):
+    """Checks the tables of scenes whose cells should all fit."""
+
+    def find_problems(self, root: QWidget) -> list[str]:
+        return find_clipped_columns(root)
+
+
+TOURS = {
+    "exam": lambda camera, actor: capture_attempt(camera, actor.school),
+    "quiz results": lambda camera, actor: quiz_result_screens(camera, actor.school),
+    "paper scoring": lambda camera, actor: paper_scoring_screens(camera, actor.school),
+    "item bank": lambda camera, actor: item_bank_screens(camera, actor.window),
+    "workspace and live class": lambda camera, actor: workspace_screens(
+        camera, actor.school, actor.window, first_course(actor).row.course
+    ),
+}
+
+
+@pytest.mark.parametrize("tour", TOURS)
+def test_french_lessons_have_no_clipped_columns(open_app, tour: str) -> None:
+    i18n.set_language("fr")
+    actor, camera = open_app("C").sign_in("omar"), ColumnInspector(WINDOW_SIZE)
+    actor.run(TOURS[tour](camera, actor), timeout_s=SEED_TIMEOUT_S)
+    assert camera.visited
+    assert not camera.problems, format_problems(camera)

@@ -42,7 +42,7 @@ MIN_ROWS = 10
 
 def mark_keys() -> dict[Mark, str]:
     """Return the letter that enters and shows each mark, in the user's language."""
-    # Translators: the keys for Present, Late, Absent and Excused. Use four different unaccented capitals.
+    # Translators: the keys for Present, Late, Absent and Excused. Use four capitals or caseless letters.
     return dict(zip(MARK_TONES, _("P, L, A, E").split(", "), strict=True))
 
 

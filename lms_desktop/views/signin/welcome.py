@@ -78,7 +78,7 @@ class WelcomeView(QWidget):
         )
         self._demo_banner = Banner()
         return Card(
-            label(_("Welcome to LMS Desktop"), "display"),
+            label(_("Welcome to LMS Desktop"), "display", wrap=True),
             label(
                 _("This computer ({machine}) does not belong to a school yet.").format(machine=machine),
                 "muted",
