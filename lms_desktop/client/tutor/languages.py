@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from lms_desktop.i18n import _
+from lms_desktop.documents.text.scripts import is_model_installed, is_supported
+from lms_desktop.i18n import _, find_language
 from lms_desktop.locales import Locale
 
 _SEARCH_LANGUAGES: Final = ("ar", "de", "en", "es", "fr", "hi", "pl", "pt", "tr", "uk")  # see the benchmarks
@@ -24,8 +25,20 @@ def language_warning(locale: Locale) -> str:
     warning = _(
         "The tutor has not been tested in {language}, and may refuse good questions or quote the wrong "
         "passage. Try it before your students do."
-    ).format(language=locale.name)
+    ).format(language=locale.title)
     if locale.language in _SAFETY_LANGUAGES:
         return warning
     unsafe = _("The safety check does not cover this language, so it will miss calls for help.")
     return f"{warning} {unsafe}"
+
+
+def describe_limits(locale: Locale) -> str:
+    """Return what the interface, OCR, the tutor and the safety check cannot do in a locale, or ""."""
+    limits = []
+    if find_language(locale.tag) is None:
+        limits.append(_("Menus are not translated into this language."))
+    if not is_supported(locale.script):
+        limits.append(_("Text in scans and photos cannot be read in this language."))
+    elif not is_model_installed(locale.script):
+        limits.append(_("The file for reading scans in this language is missing. Reinstall the app."))
+    return " ".join((*limits, language_warning(locale))).strip()

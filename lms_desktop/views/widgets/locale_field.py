@@ -3,11 +3,11 @@
 from PySide6.QtCore import QLocale, QTimeZone
 from PySide6.QtWidgets import QComboBox, QWidget
 
-from lms_desktop.client.courses.language_support import describe_limits
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.tutor.languages import describe_limits
 from lms_desktop.i18n import _, current_language
 from lms_desktop.locales import NO_LOCALE, Locale, all_locales, get_locale
-from lms_desktop.views.widgets.common import label, vbox
+from lms_desktop.views.widgets.common import Banner, label, vbox
 from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.fields import DropDown, make_completer
 
@@ -35,7 +35,10 @@ class LocaleField(QWidget):
         self.box.setInsertPolicy(QComboBox.InsertPolicy.NoInsert)
         self.box.setCompleter(make_completer(titles, self.box))
         self.note = label("", "small", wrap=True)
-        self.setLayout(vbox(form_field(_("Language and region"), self.box, hint), self.note, gap=4))
+        self.limits = Banner()
+        self.setLayout(
+            vbox(form_field(_("Language and region"), self.box, hint), self.note, self.limits, gap=4)
+        )
         self.box.currentTextChanged.connect(self._describe)
         self.set_tag(tag)
         self._describe()
@@ -57,10 +60,11 @@ class LocaleField(QWidget):
 
     def _describe(self) -> None:
         tag = self._typed_tag()
-        if tag is None:
-            text = _("Choose a language and region from the list.")
-        else:
-            text = _describe_locale(get_locale(tag or self._inherited.tag))
+        if tag is None:  # still being typed
+            return
+        locale = get_locale(tag or self._inherited.tag)
+        text = _describe_locale(locale)
+        self.limits.set_message(describe_limits(locale) if locale.tag else "", "warning")
         self.note.setText(text)
         self.box.setAccessibleDescription(text)
 
@@ -75,7 +79,6 @@ def suggest_locale(zone: str) -> Locale:
 def _describe_locale(locale: Locale) -> str:
     if not locale.tag:
         return _("Each student's interface language decides how a number such as 1,500 is read.")
-    example = _(
-        "In answers, {thousands} is twenty-five thousand and {decimal} is a little over three."
-    ).format(thousands=f"25{locale.group}000", decimal=f"3{locale.decimal}142")
-    return " ".join((example, *describe_limits(locale)))
+    return _("In answers, {thousands} is twenty-five thousand and {decimal} is a little over three.").format(
+        thousands=f"25{locale.group}000", decimal=f"3{locale.decimal}142"
+    )

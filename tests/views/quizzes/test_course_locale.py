@@ -125,7 +125,7 @@ def test_an_author_types_and_sees_the_key_in_the_locale(omar: Actor) -> None:
 
 def test_staff_are_told_of_unsupported_and_unknown_languages(omar: Actor) -> None:
     dialog = choose_locale(omar, "am_ET")
-    assert "Menus are not translated" in dialog.language.note.text()
+    assert all(feature in dialog.language.limits.text() for feature in ("Menus", "scans", "safety check"))
     dialog.language.box.setEditText("Klingon")
     omar.press("course_dialog.ok")
     assert dialog.isVisible()
