@@ -209,8 +209,12 @@ def test_student_revises_for_a_test(
     mia.press("ask.exchange.2.choice.1")
     assert [source.title for source in answer(mia, 3).sources] == ["Enzyme action"]
 
+    mia.press("ask.summary")
+    mia.dialog("summary").submit()
+    assert answer(mia, 4).sources[0].title == "Check yourself"
+
     say(mia, "quiz me on week 2")
-    mia.press("ask.exchange.4.practice")
+    mia.press("ask.exchange.5.practice")
     choose(mia, 1)
     mia.wait_for_text("Incorrect")
     mia.press("practice.explain")
@@ -338,6 +342,7 @@ def test_instructor_sees_what_is_asked(biology: Biology, open_app: OpenApp, run:
     assert [group.title for group in insights.not_covered.rows.rows] == [absent]
 
 
+@pytest.mark.slow
 def test_the_summary_button_follows_a_change_of_the_course_language(
     biology: Biology, open_app: OpenApp, run: Runner, tmp_path: Path
 ) -> None:
