@@ -4,8 +4,11 @@ from PySide6.QtGui import QFontDatabase
 
 from lms_desktop.resources import resource
 
-TEXT_FONTS = ("DejaVu Sans", "Noto Sans Devanagari")
-"""Together they cover Latin, Greek, Cyrillic, Arabic, Hebrew and Devanagari, in regular and bold."""
+TEXT_FONTS = ("DejaVu Sans", "Noto Sans Devanagari", "Noto Sans Arabic")
+"""Together they cover Latin, Greek, Cyrillic, Arabic, Hebrew and Devanagari, in regular and bold.
+
+The last has tall lines, so it supplies only the letters that DejaVu lacks, such as those of Urdu names.
+"""
 
 
 def load_bundled_fonts() -> None:

@@ -97,7 +97,7 @@ def test_valid_receipt_verifies_on_every_machine(
 def test_receipt_pdf_verifies(school: tuple[Path, FileReceipt]) -> None:
     folder, receipt = school
     text = ReceiptText("Receipt", receipt.signed.code, (("Student", "Alice"),), "Safe.")
-    pdf = render_receipt(text, machine_readable=encode(receipt))
+    pdf = asyncio.run(render_receipt(text, machine_readable=encode(receipt)))
     assert verify(folder, pdf, name="receipt.pdf") == EXIT_VALID
 
 
@@ -195,9 +195,11 @@ def test_unverifiable_input_has_its_own_exit_status(
 
 @pytest.mark.filterwarnings("ignore")
 def test_corrupt_pdf_never_causes_a_traceback(school: tuple[Path, FileReceipt], tmp_path: Path) -> None:
-    pdf = render_receipt(
-        ReceiptText("Receipt", "K7QF-2M9X", (("Status", "safe"),), "True."),
-        machine_readable=encode(school[1]),
+    pdf = asyncio.run(
+        render_receipt(
+            ReceiptText("Receipt", "K7QF-2M9X", (("Status", "safe"),), "True."),
+            machine_readable=encode(school[1]),
+        )
     )
     rng, path = random.Random(5), tmp_path / "receipt.pdf"
     rejected = 0

@@ -29,6 +29,7 @@ from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.submissions.receipt_verification import get_collector
 from lms_desktop.school.submissions.submissions import list_submission_versions
 from tests.e2e.lab import Classroom, new_assignment
+from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.web.test_app import ESSAY, Phone, with_phone
 from tests.web.test_screens import Tab
@@ -62,7 +63,7 @@ def test_a_receipt_for_collected_work_names_the_student_and_the_collector(
         path = tmp_path / "receipt.pdf"
         path.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
 
-        printed = " ".join(pypdf.PdfReader(path).pages[0].extract_text().split())
+        printed = page_text(pypdf.PdfReader(path).pages[0])
         assert f"Student {student.person.name} Collected by {staff.person.name}" in printed
 
         arguments = [str(path), "--data", str(classroom.school.nodes[0].data)]

@@ -1,26 +1,27 @@
-"""Generate PDFs for invitations, the recovery kit, receipts, reports and transcripts. Input is escaped."""
+"""Generate PDFs for invitations, the recovery kit, receipts, reports and transcripts.
 
+Input is escaped. Each function that makes a PDF raises like `page_blocks.typeset`.
+"""
+
+import asyncio
 import io
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from functools import cache
-from itertools import chain, groupby
+from itertools import groupby
 from pathlib import Path
-from typing import Any
-from xml.sax.saxutils import escape
 
 from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.files.page_blocks import cell, line, prose, row, typeset, verbatim
 from lms_desktop.i18n import N_, _
-from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
 from lms_desktop.system import filesystem
 from lms_desktop.text.folding import is_word_character
+from lms_desktop.trust.wordlist import words_as_digits
 
 RECEIPT_ATTACHMENT = "receipt.lms"
 LabelledLines = Sequence[tuple[str, str]]
 
-
+_SMALL = "font-size: 8.5pt; color: #4a5563"
 _ROLES = {
     Role.STUDENT: N_("student"),
     Role.INSTRUCTOR: N_("instructor"),
@@ -81,52 +82,62 @@ class Transcript:
     entries: tuple[TranscriptEntry, ...]
 
 
-def render_invitations(invitations: Sequence[PrintableInvitation], *, per_page: int = 1) -> bytes:
+async def render_invitations(invitations: Sequence[PrintableInvitation], *, per_page: int = 1) -> bytes:
     """Return a PDF with `per_page` (1 to 3) invitations on each page. Each class starts a new page."""
-    builder = _PdfBuilder()
-    flowables: list[Any] = []
-    classes = groupby(invitations, key=lambda invitation: invitation.classes[:1])
-    for number, invitation in chain.from_iterable(enumerate(members) for _title, members in classes):
-        if flowables and number % per_page == 0:
-            flowables.append(builder.page_break())
-        elif number:
-            flowables.append(builder.cut_line())
-        flowables.append(
-            builder.keep_together(
-                builder.small(" · ".join((invitation.school, *invitation.classes[:1]))),
-                builder.title(invitation.name),
-                builder.body(
-                    _("You are invited to LMS Desktop ({role}). Your username is:").format(
-                        role=_(_ROLES[invitation.role])
-                    )
-                ),
-                builder.code(invitation.username),
-                builder.body(
-                    _(
-                        "On the sign-in page, select “First time here?” and enter this invitation code. "
-                        "The first four letters of each word are enough:"
-                    )
-                ),
-                builder.code(invitation.code),
-                builder.body(
-                    _(
-                        "The code works only once. You will then receive your own passphrase. Keep it "
-                        "safe, as nobody else has a copy. If you lose this invitation, ask for a new one "
-                        "and the old code will stop working."
-                    )
-                ),
-            )
-        )
-    return builder.build(flowables, _("Invitations"))
+    pages = await asyncio.to_thread(_invitation_pages, invitations, per_page)
+    return (await typeset(_("Invitations"), pages, is_secret=True)).pdf
 
 
-def render_recovery_kit(text: RecoveryKitText) -> bytes:
+async def find_unprintable(texts: Sequence[str]) -> list[str]:
+    """Return the texts that have a character for which this computer has no font."""
+    characters = " ".join(set("".join(texts)))
+    if characters.isascii():
+        return []
+    missing = set((await typeset("", [[verbatim(characters)]])).missing_glyphs)
+    return [text for text in texts if not missing.isdisjoint(text)]
+
+
+def _invitation_pages(invitations: Sequence[PrintableInvitation], per_page: int) -> list[list[str]]:
+    pages = []
+    for _class, members in groupby(invitations, key=lambda invitation: invitation.classes[:1]):
+        blocks = list(map(_invitation, members))
+        pages += [blocks[start : start + per_page] for start in range(0, len(blocks), per_page)]
+    return pages
+
+
+def _invitation(invitation: PrintableInvitation) -> str:
+    welcome = _("You are invited to LMS Desktop ({role}). Your username is:")
+    instructions = _(
+        "On the sign-in page, select “First time here?” and enter this invitation code. "
+        "The first four letters of each word are enough:"
+    )
+    advice = _(
+        "The code works only once. You will then receive your own passphrase. Keep it "
+        "safe, as nobody else has a copy. If you lose this invitation, ask for a new one "
+        "and the old code will stop working."
+    )
+    spaced = "margin-top: 7px; margin-bottom: 4px"
+    above_cut_line = "padding: 7px 0 14px 0; border-bottom: 1px dashed #8a94a3"
+    parts = (
+        _small(" · ".join((invitation.school, *invitation.classes[:1]))),
+        _title(invitation.name),
+        line(welcome.format(role=_(_ROLES[invitation.role])), spaced),
+        _code(invitation.username),
+        line(instructions, spaced),
+        _code(invitation.code),
+        line(_("Or type these digits instead, from left to right:"), spaced),
+        _code(words_as_digits(invitation.code)),
+        row(cell(_small(advice), style=above_cut_line)),
+    )
+    return "".join(parts)
+
+
+async def render_recovery_kit(text: RecoveryKitText) -> bytes:
     """Return the recovery kit as a one-page PDF."""
-    builder = _PdfBuilder()
-    flowables = [
-        builder.small("LMS Desktop"),
-        builder.title(_("Recovery kit for {school}").format(school=text.school)),
-        builder.body(
+    blocks = [
+        _small("LMS Desktop"),
+        _title(_("Recovery kit for {school}").format(school=text.school)),
+        line(
             _(
                 "Print two copies of this page, store them securely in separate places and delete the "
                 "file. An administrator can use the recovery key to restore access to a course and appoint "
@@ -134,19 +145,15 @@ def render_recovery_kit(text: RecoveryKitText) -> bytes:
                 "master key."
             )
         ),
-        builder.heading(_("Recovery key")),
-        *(builder.code(line) for line in text.code.splitlines()),
-        builder.heading(_("School details")),
-        builder.table(
-            ((_("School"), text.school), (_("School ID"), text.school_id), (_("Created"), text.created))
-        ),
-        builder.heading(_("First administrator")),
-        builder.table(((_("Name"), text.administrator), (_("Username"), text.username))),
-        builder.body(
-            _("The administrator's passphrase was shown once during setup and is not included here.")
-        ),
+        _heading(_("Recovery key")),
+        _code(text.code),
+        _heading(_("School details")),
+        *_table(((_("School"), text.school), (_("School ID"), text.school_id), (_("Created"), text.created))),
+        _heading(_("First administrator")),
+        *_table(((_("Name"), text.administrator), (_("Username"), text.username))),
+        line(_("The administrator's passphrase was shown once during setup and is not included here.")),
     ]
-    return builder.build(flowables, _("Recovery kit"))
+    return (await typeset(_("Recovery kit"), [blocks], is_secret=True)).pdf
 
 
 def extract_receipt(data: bytes) -> bytes | None:
@@ -162,60 +169,62 @@ def extract_receipt(data: bytes) -> bytes | None:
     return attachments[0] if attachments else None
 
 
-def render_receipt(text: ReceiptText, *, machine_readable: bytes) -> bytes:
+async def render_receipt(text: ReceiptText, *, machine_readable: bytes) -> bytes:
     """Return a receipt PDF with the signed receipt attached as `receipt.lms`."""
-    from pypdf import PdfReader, PdfWriter
-
-    builder = _PdfBuilder()
-    flowables = [
-        builder.small("LMS Desktop"),
-        builder.title(text.heading),
-        builder.code(text.short_code),
-        builder.table(text.lines),
-        builder.body(text.explanation),
-        builder.body(
+    blocks = [
+        _small("LMS Desktop"),
+        _title(text.heading),
+        _code(text.short_code),
+        *_table(text.lines),
+        line(text.explanation),
+        line(
             _(
                 "This file contains a digitally signed receipt. To verify it, run “lms-desktop verify "
                 "FILE” on any school computer. No network is needed."
             )
         ),
     ]
-    writer = PdfWriter(clone_from=PdfReader(io.BytesIO(builder.build(flowables, text.heading))))
+    pages = await typeset(text.heading, [blocks])
+    return await asyncio.to_thread(_attach_receipt, pages.pdf, machine_readable)
+
+
+def _attach_receipt(pdf: bytes, machine_readable: bytes) -> bytes:
+    from pypdf import PdfReader, PdfWriter
+
+    writer = PdfWriter(clone_from=PdfReader(io.BytesIO(pdf)))
     writer.add_attachment(RECEIPT_ATTACHMENT, machine_readable)
     output = io.BytesIO()
     writer.write(output)
     return output.getvalue()
 
 
-def render_grade_report(
+async def render_grade_report(
     summary: LabelledLines, grades: LabelledLines, steps: LabelledLines, rules: str
 ) -> bytes:
     """Return a student's grade report as an unsigned PDF."""
-    builder = _PdfBuilder()
-    flowables = [builder.small("LMS Desktop"), builder.title(_("Grade report")), builder.table(summary)]
+    blocks = [_small("LMS Desktop"), _title(_("Grade report")), *_table(summary)]
     for heading, lines in ((_("Grades"), grades), (_("Calculation"), steps)):
         if lines:
-            flowables += [builder.heading(heading), builder.table(lines, label_mm=65)]
+            blocks += [_heading(heading), *_table(lines, label_percent=40)]
     notice = _(
         "This file is digitally signed. To verify it, run “lms-desktop verify FILE” on any school "
         "computer. To check a printed copy, compare it with the verified file."
     )
-    return builder.build([*flowables, builder.body(rules), builder.small(notice)], _("Grade report"))
+    blocks += [line(rules), _small(notice)]
+    return (await typeset(_("Grade report"), [blocks])).pdf
 
 
-def render_transcript_pdf(text: Transcript) -> bytes:
+async def render_transcript_pdf(text: Transcript) -> bytes:
     """Return a transcript as a PDF."""
-    builder = _PdfBuilder()
-    flowables = [builder.small("LMS Desktop"), builder.title(text.heading), builder.table(text.lines)]
+    blocks = [_small("LMS Desktop"), _title(text.heading), *_table(text.lines)]
     for entry in text.entries:
-        flowables.append(builder.heading(entry.heading))
-        if entry.text:
-            flowables.append(builder.body(entry.text))
+        blocks.append(_heading(entry.heading))
+        blocks += map(prose, entry.text.split("\n\n"))
         for quote, source in entry.quotes:
-            flowables += [builder.quote(f"“{quote}”"), builder.small(f"– {source}")]
+            blocks += [prose(f"“{quote}”", "margin-left: 18px; margin-right: 18px"), _small(f"– {source}")]
         if entry.note:
-            flowables.append(builder.small(entry.note))
-    return builder.build(flowables, text.heading)
+            blocks.append(_small(entry.note))
+    return (await typeset(text.heading, [blocks])).pdf
 
 
 def render_transcript_text(text: Transcript) -> bytes:
@@ -253,131 +262,27 @@ def safe_file_name(name: str, *, fallback: str) -> str:
     return cleaned[:120] or fallback
 
 
-@cache
-def _register_fonts() -> tuple[str, str]:
-    from reportlab.pdfbase import pdfmetrics
-    from reportlab.pdfbase.ttfonts import TTFont
-
-    pdfmetrics.registerFont(TTFont("DejaVu", resource("fonts", "DejaVuSans.ttf")))
-    pdfmetrics.registerFont(TTFont("DejaVu-Bold", resource("fonts", "DejaVuSans-Bold.ttf")))
-    pdfmetrics.registerFontFamily("DejaVu", normal="DejaVu", bold="DejaVu-Bold")
-    return "DejaVu", "DejaVu-Bold"
+def _small(text: str) -> str:
+    return line(text, _SMALL)
 
 
-class _PdfBuilder:
-    """Creates styled ReportLab flowables. ReportLab is imported lazily."""
+def _title(text: str) -> str:
+    return line(text, "margin-top: 4px; font-size: 16pt; font-weight: bold")
 
-    def __init__(self) -> None:
-        from reportlab.lib import colors
-        from reportlab.lib.styles import ParagraphStyle
 
-        regular, bold = _register_fonts()
-        ink = colors.HexColor("#1c2430")
-        muted = colors.HexColor("#5a6675")
-        body = ParagraphStyle(
-            "body", fontName=regular, fontSize=10.5, leading=15, textColor=ink, spaceAfter=8
-        )
-        self._colors = colors
-        self._fonts = regular, bold
-        self._styles = {
-            "body": body,
-            "small": ParagraphStyle(
-                "small", parent=body, fontSize=9, leading=12, textColor=muted, spaceAfter=2
-            ),
-            "quote": ParagraphStyle("quote", parent=body, leftIndent=14, spaceBefore=2, spaceAfter=2),
-            "title": ParagraphStyle(
-                "title", parent=body, fontName=bold, fontSize=17, leading=22, spaceAfter=10
-            ),
-            "heading": ParagraphStyle(
-                "heading", parent=body, fontName=bold, fontSize=12, spaceBefore=8, spaceAfter=6
-            ),
-            "code": ParagraphStyle(
-                "code",
-                parent=body,
-                fontName=bold,
-                fontSize=13,
-                leading=19,
-                backColor=colors.HexColor("#eef2f7"),
-                borderPadding=6,
-                leftIndent=6,
-                rightIndent=6,
-                spaceBefore=6,
-                spaceAfter=11,
-            ),
-        }
+def _heading(text: str) -> str:
+    return row(cell(line(text, "font-size: 12pt; font-weight: bold"), style="padding-top: 8px"))
 
-    def _paragraph(self, style: str, text: str) -> Any:
-        from reportlab.platypus import Paragraph
 
-        indented = re.sub(r"(?m)^ +", lambda spaces: "&nbsp;" * len(spaces[0]), escape(text))
-        return Paragraph(indented.replace("\n", "<br/>"), self._styles[style])
+def _code(text: str) -> str:
+    html = verbatim(text, "font-size: 12pt; font-weight: bold")
+    return row(cell(html, style="background-color: #eef2f7; padding: 4px"))
 
-    def body(self, text: str) -> Any:
-        return self._paragraph("body", text)
 
-    def small(self, text: str) -> Any:
-        return self._paragraph("small", text)
-
-    def quote(self, text: str) -> Any:
-        return self._paragraph("quote", text)
-
-    def title(self, text: str) -> Any:
-        return self._paragraph("title", text)
-
-    def heading(self, text: str) -> Any:
-        return self._paragraph("heading", text)
-
-    def code(self, text: str) -> Any:
-        return self._paragraph("code", text)
-
-    def table(self, rows: LabelledLines, label_mm: int = 38) -> Any:
-        from reportlab.lib.units import mm
-        from reportlab.platypus import Table, TableStyle
-
-        cells = [[self.small(label), self.body(value)] for label, value in rows]
-        table = Table(cells, colWidths=[label_mm * mm, (160 - label_mm) * mm], hAlign="LEFT", spaceAfter=8)
-        table.setStyle(
-            TableStyle(
-                [
-                    ("VALIGN", (0, 0), (-1, -1), "TOP"),
-                    ("LINEBELOW", (0, 0), (-1, -1), 0.4, self._colors.HexColor("#d5dce5")),
-                    ("LEFTPADDING", (0, 0), (0, -1), 0),
-                ]
-            )
-        )
-        return table
-
-    def keep_together(self, *parts: Any) -> Any:
-        from reportlab.platypus import KeepTogether
-
-        return KeepTogether(list(parts))
-
-    def page_break(self) -> Any:
-        from reportlab.platypus import PageBreak
-
-        return PageBreak()
-
-    def cut_line(self) -> Any:
-        from reportlab.platypus import HRFlowable
-
-        return HRFlowable(
-            width="100%", dash=(3, 3), color=self._colors.HexColor("#8a94a3"), spaceBefore=4, spaceAfter=10
-        )
-
-    def build(self, flowables: list[Any], title: str) -> bytes:
-        from reportlab.lib.pagesizes import A4
-        from reportlab.lib.units import mm
-        from reportlab.platypus import SimpleDocTemplate
-
-        output = io.BytesIO()
-        SimpleDocTemplate(
-            output,
-            pagesize=A4,
-            title=title,
-            author="LMS Desktop",
-            leftMargin=25 * mm,
-            rightMargin=25 * mm,
-            topMargin=18 * mm,
-            bottomMargin=16 * mm,
-        ).build(flowables)
-        return output.getvalue()
+def _table(lines: LabelledLines, label_percent: int = 24) -> list[str]:
+    """Return a block for each row, so that a long table continues on the next page."""
+    style = "border-bottom: 1px solid #d5dce5; padding: 0 3px 4px 3px"
+    return [
+        row(cell(_small(label), label_percent, style), cell(line(value), 100 - label_percent, style))
+        for label, value in lines
+    ]

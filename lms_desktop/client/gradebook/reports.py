@@ -57,9 +57,7 @@ async def create_report(session: Session, book: Gradebook, line: GradebookLine) 
         (row.item.title, " · ".join(filter(None, (row.score, row.category, row.note))))
         for row in explain_items(book, line)
     ]
-    pdf = await asyncio.to_thread(
-        render_grade_report, summary, grades, explain_total(book, line), explain_scheme(book.scheme)
-    )
+    pdf = await render_grade_report(summary, grades, explain_total(book, line), explain_scheme(book.scheme))
     report = GradeReport(session.person.number, book.course.course, hashlib.sha256(pdf).digest(), summary)
     return report.sign(session.cluster_id, session.keys.signing).append_to(pdf)
 

@@ -151,7 +151,7 @@ async def create_school(  # noqa: PLR0913
             person=FIRST_ADMINISTRATOR,
             prepared=prepared,
         ),
-        asyncio.to_thread(lambda: printouts.write_file(kit, printouts.render_recovery_kit(text))),
+        _save_kit(text, kit),
     )
     client_session = random_bytes(CLIENT_SESSION_BYTES)
     commands = (
@@ -206,6 +206,11 @@ async def join_school(link: NodeClient, *, provisioning: Path, timeout_s: float 
                 ),
             )
         await asyncio.sleep(_POLL_INTERVAL_S)
+
+
+async def _save_kit(text: printouts.RecoveryKitText, destination: Path) -> None:
+    pdf = await printouts.render_recovery_kit(text)
+    await asyncio.to_thread(printouts.write_file, destination, pdf)
 
 
 def _check_names(school: str, zone: str, name: str, username: str) -> None:

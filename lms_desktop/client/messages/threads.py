@@ -358,9 +358,7 @@ async def mark_read(session: Session, *, item: int) -> None:
 
 async def render_thread_pdf(session: Session, *, question: int) -> bytes:
     """Render a thread as a PDF for printing. Fails as `load_thread` does."""
-    return await asyncio.to_thread(
-        printouts.render_transcript_pdf, await _build_transcript(session, question)
-    )
+    return await printouts.render_transcript_pdf(await _build_transcript(session, question))
 
 
 async def _build_transcript(session: Session, question: int) -> printouts.Transcript:

@@ -296,7 +296,7 @@ async def save_invitations(
 
 async def render_invitations_pdf(*, invitations: tuple[PrintableInvitation, ...], per_page: int = 1) -> bytes:
     """Render invitations as a printable PDF, one to three per page."""
-    return await asyncio.to_thread(printouts.render_invitations, invitations, per_page=per_page)
+    return await printouts.render_invitations(invitations, per_page=per_page)
 
 
 def _prepare_new_account(session: Session, person: NewPerson) -> tuple[PrintableInvitation, PersonAdd]:

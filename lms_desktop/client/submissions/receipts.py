@@ -248,7 +248,7 @@ async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> by
             )
         ),
     )
-    return await asyncio.to_thread(printouts.render_receipt, text, machine_readable=receipt.raw)
+    return await printouts.render_receipt(text, machine_readable=receipt.raw)
 
 
 def _format_file(file: FileEntry) -> str:

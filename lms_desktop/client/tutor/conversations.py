@@ -143,9 +143,7 @@ async def export_conversation(session: Session, *, conversation: bytes, destinat
 
 async def render_conversation_pdf(session: Session, *, conversation: bytes) -> bytes:
     """Render a conversation as a PDF for printing. Fails as `load_conversation` does."""
-    return await asyncio.to_thread(
-        printouts.render_transcript_pdf, await _build_transcript(session, conversation)
-    )
+    return await printouts.render_transcript_pdf(await _build_transcript(session, conversation))
 
 
 async def _build_transcript(session: Session, conversation: bytes) -> printouts.Transcript:
@@ -164,9 +162,10 @@ async def write_transcript(transcript: printouts.Transcript, destination: Path) 
     Raises:
         FileWriteError: The file could not be written.
     """
-    is_text = destination.suffix.casefold() == ".txt"
-    render = printouts.render_transcript_text if is_text else printouts.render_transcript_pdf
-    data = await asyncio.to_thread(render, transcript)
+    if destination.suffix.casefold() == ".txt":
+        data = printouts.render_transcript_text(transcript)
+    else:
+        data = await printouts.render_transcript_pdf(transcript)
     return await asyncio.to_thread(printouts.write_file, destination, data)
 
 

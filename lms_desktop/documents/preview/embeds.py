@@ -28,11 +28,13 @@ from lms_desktop.documents.preview.messages import (
     RenderRequest,
     ShrinkImageRequest,
 )
-from lms_desktop.system.limited_process import LimitedProcess
+from lms_desktop.system.limited_process import LimitedProcess, ResourceLimits
 
 IDLE_TIMEOUT_S: Final = 60.0
 MAX_IMAGE_SIDE: Final = 1_000  # pixels
 PIXELS_PER_POINT: Final = 96 / 72
+SECRET_PAGES_LIMITS: Final = ResourceLimits(seconds=300.0, memory=PREVIEW_LIMITS.memory)
+"""Long enough for a whole school's invitations."""
 
 
 class _SharedProcess:
@@ -65,10 +67,20 @@ async def _request(request: PreviewRequest, response_type: Any) -> Any:
     return msgspec.msgpack.decode(response, type=response_type)
 
 
-async def render_block_pages(request: BlockPagesRequest) -> BlockPages:
-    """Lay out rich text as a PDF. Raises `ResourceLimitError` if the subprocess fails."""
-    pages: BlockPages = await _request(request, BlockPages)
-    return pages
+async def render_block_pages(request: BlockPagesRequest, *, is_secret: bool = False) -> BlockPages:
+    """Lay out rich text as a PDF. Raises `ResourceLimitError` if the subprocess fails.
+
+    With `is_secret`, it uses a new subprocess, which has opened nobody's files and ends at once.
+    """
+    if not is_secret:
+        pages: BlockPages = await _request(request, BlockPages)
+        return pages
+    process = await asyncio.to_thread(LimitedProcess, "openfile", SECRET_PAGES_LIMITS)
+    try:
+        response = await asyncio.to_thread(process.call, msgspec.msgpack.encode(request))
+    finally:
+        process.close()
+    return msgspec.msgpack.decode(response, type=BlockPages)
 
 
 async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | None:

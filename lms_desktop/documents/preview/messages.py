@@ -95,11 +95,13 @@ class BlockPagesRequest(msgspec.Struct, tag=True):
 
     title: str
     footer: str
-    blocks: list[str]
+    missing_font_footer: str
+    sections: list[list[str]]
+    is_right_to_left: bool
 
 
 class BlockPages(msgspec.Struct):
-    """A PDF, or else the characters that no font has."""
+    """A PDF, and the characters that it shows as boxes because no font has them."""
 
     pdf: bytes
     missing_glyphs: str = ""

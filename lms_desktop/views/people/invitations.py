@@ -11,7 +11,8 @@ from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.cohorts.cohorts import titles_by_member
-from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.printouts import PrintableInvitation, find_unprintable
 from lms_desktop.client.key_unlock import format_as_digits
 from lms_desktop.client.people import people as api
 from lms_desktop.i18n import _, ngettext
@@ -125,7 +126,20 @@ class InvitationsDialog(Dialog):
         self._unsaved = {invitation.username for invitation in invitations}
         self._warned = False
         self._class.hide()
+        self._font_warning = Banner("", "warning")
+        self.add_status(self._font_warning)
+        self.tasks.start(self._check_fonts(), on_error=self.show_error)
         self.tasks.start(self._load_classes(), on_error=self.show_error)
+
+    async def _check_fonts(self) -> None:
+        names = await find_unprintable([invitation.name for invitation in self._invitations])
+        if names:
+            text = _(
+                "This computer has no font for these names: {names}. Their invitations still work. Write "
+                "the names on them by hand, and install a font before you print more."
+            )
+            affected = [f"{row.name} ({row.username})" for row in self._invitations if row.name in names]
+            self._font_warning.set_message(text.format(names=summarize_names(affected)), "warning")
 
     async def _load_classes(self) -> None:
         self._invitations = await api.sort_by_class(self._context.session, self._invitations)
@@ -220,6 +234,16 @@ class ReinviteDialog(Dialog):
         self.on_submit = self._start_reinvite
         self._apply_filters()
         self.tasks.start(self._load_classes(), on_error=self.show_error)
+
+    async def _check_fonts(self) -> None:
+        names = await find_unprintable([invitation.name for invitation in self._invitations])
+        if names:
+            text = _(
+                "This computer has no font for these names: {names}. Their invitations still work. Write "
+                "the names on them by hand, and install a font before you print more."
+            )
+            affected = [f"{row.name} ({row.username})" for row in self._invitations if row.name in names]
+            self._font_warning.set_message(text.format(names=summarize_names(affected)), "warning")
 
     async def _load_classes(self) -> None:
         self._classes = titles_by_member(await self._context.session.query(list_cohorts))

@@ -1,14 +1,25 @@
 """Generated PDFs have the expected text in any supported script and never treat names as markup."""
 
+import asyncio
 import re
+from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
+from unicodedata import normalize
 
+import numpy as np
+import pypdfium2
 import pytest
 from pypdf import PdfReader
 
 from lms_desktop.client.errors import FileWriteError
 from lms_desktop.client.files import printouts
+from lms_desktop.i18n import set_language
+from lms_desktop.resources import resource
 from lms_desktop.school.people.people import Role
+from lms_desktop.trust.wordlist import words_as_digits
+
+pytestmark = pytest.mark.integration
 
 CODE = "abacus abode acacia academy accord acorn acre"
 INVITATION = printouts.PrintableInvitation("Zoë Αθηνά Привет", "zoe", Role.STUDENT, CODE, "Lycée Łódź")
@@ -21,24 +32,25 @@ def _pages(tmp_path: Path, data: bytes) -> list[str]:
 
 @pytest.mark.parametrize(("per_page", "pages"), [(1, 5), (2, 3), (3, 2)])
 def test_invitations_are_laid_out_per_page(tmp_path: Path, per_page: int, pages: int) -> None:
-    texts = _pages(tmp_path, printouts.render_invitations([INVITATION] * 5, per_page=per_page))
+    texts = _pages(tmp_path, asyncio.run(printouts.render_invitations([INVITATION] * 5, per_page=per_page)))
     assert len(texts) == pages
     text = " ".join(texts)
     assert text.count(INVITATION.code) == 5
+    assert text.count(words_as_digits(CODE)) == 5
     assert INVITATION.name in text
     assert INVITATION.school in text
 
 
 def test_a_name_is_text_and_never_markup(tmp_path: Path) -> None:
     hostile = printouts.PrintableInvitation("<img src='x'/> & <para>", "x", Role.STUDENT, CODE, "<b>School")
-    (page,) = _pages(tmp_path, printouts.render_invitations([hostile]))
+    (page,) = _pages(tmp_path, asyncio.run(printouts.render_invitations([hostile])))
     assert "<img src='x'/> & <para>" in page
 
 
 def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
     code = "AAAAA-BBBBB-CCCCC\nDDDDD-EEEEE"
     kit = printouts.RecoveryKitText("Lycée", "ab12cd", "Ada", "ada", "2026-01-02", code)
-    (page,) = _pages(tmp_path, printouts.render_recovery_kit(kit))
+    (page,) = _pages(tmp_path, asyncio.run(printouts.render_recovery_kit(kit)))
     assert all(line in page for line in code.splitlines())
     assert "Lycée" in page
 
@@ -46,7 +58,7 @@ def test_recovery_kit_contains_the_key(tmp_path: Path) -> None:
 def test_a_receipt_carries_its_machine_readable_form(tmp_path: Path) -> None:
     text = printouts.ReceiptText("Receipt", "K7QF-2M9X", (("SHA-256", "ab" * 32),), "Safe.")
     path = printouts.write_file(
-        tmp_path / "r.pdf", printouts.render_receipt(text, machine_readable=b"\x01\x02raw")
+        tmp_path / "r.pdf", asyncio.run(printouts.render_receipt(text, machine_readable=b"\x01\x02raw"))
     )
     reader = PdfReader(path)
     assert reader.attachments[printouts.RECEIPT_ATTACHMENT] == [b"\x01\x02raw"]
@@ -64,7 +76,7 @@ def test_transcript_contains_speakers_text_and_citations(tmp_path: Path) -> None
             ),
         ),
     )
-    (page,) = _pages(tmp_path, printouts.render_transcript_pdf(text))
+    (page,) = _pages(tmp_path, asyncio.run(printouts.render_transcript_pdf(text)))
     plain = printouts.render_transcript_text(text).decode()
     for expected in ("Zoë & <Co>", "Why halve?", "And why twice?", "Each step halves <the> list.", "Unsure."):
         assert expected in page
@@ -104,13 +116,63 @@ RECEIPT = printouts.ReceiptText("Receipt", "K7QF-2M9X", (("School", "Hill School
 
 
 def test_the_receipt_is_found_in_the_saved_pdf() -> None:
-    saved = printouts.render_receipt(RECEIPT, machine_readable=b"\x9d receipt")
+    saved = asyncio.run(printouts.render_receipt(RECEIPT, machine_readable=b"\x9d receipt"))
     assert printouts.extract_receipt(saved) == b"\x9d receipt"
     assert printouts.extract_receipt(b"\x9d receipt") == b"\x9d receipt"
 
 
 @pytest.mark.parametrize(
-    "data", [b"%PDF-1.7 no", printouts.render_invitations([], per_page=1)], ids=["damaged", "another"]
+    "data", [b"%PDF-1.7 no", resource("courses", "cards.pdf").read_bytes()], ids=["damaged", "another"]
 )
 def test_other_pdfs_contain_no_receipt(data: bytes) -> None:
     assert printouts.extract_receipt(data) is None
+
+
+def _invitation_for(name: str) -> bytes:
+    return asyncio.run(printouts.render_invitations([replace(INVITATION, name=name)]))
+
+
+def _ink_of_name(name: str) -> np.ndarray:
+    """Return the dark pixels of an invitation's second line."""
+    with closing(pypdfium2.PdfDocument(_invitation_for(name))) as document:
+        return np.asarray(document[0].render(scale=4).to_pil().convert("L"))[4 * 70 : 4 * 90] < 160
+
+
+def _left_edges(pdf: bytes, *characters: str) -> list[float]:
+    """Return where each character first appears, in points from the left."""
+    with closing(pypdfium2.PdfDocument(pdf)) as document:
+        page = document[0].get_textpage()
+        shown = [normalize("NFKC", page.get_text_range(index, 1)) for index in range(page.count_chars())]
+        return [page.get_charbox(shown.index(character))[0] for character in characters]
+
+
+def test_two_hindi_names_print_differently() -> None:
+    assert (_ink_of_name("कमल") != _ink_of_name("नयन")).any()
+
+
+def test_arabic_letters_are_joined() -> None:
+    columns = np.flatnonzero(_ink_of_name("محمد").any(axis=0))
+    assert np.diff(columns).max() == 1
+
+
+def test_a_name_in_two_directions_keeps_its_order() -> None:
+    first, middle, last = _left_edges(_invitation_for("عمر (Q) حسن"), "ع", "Q", "ح")
+    assert first > middle > last
+
+
+def test_an_arabic_page_starts_on_the_right_and_keeps_numbers_in_order() -> None:
+    set_language("ar")
+    try:
+        pdf = asyncio.run(printouts.render_grade_report([("Q", "3 / 5")], [], [], ""))
+    finally:
+        set_language("en")
+    label, points, maximum = _left_edges(pdf, "Q", "3", "5")
+    assert points < maximum < label
+
+
+def test_a_name_without_a_font_is_reported_and_still_gets_its_code(tmp_path: Path) -> None:
+    name = "Li \U0010fffd"
+    assert asyncio.run(printouts.find_unprintable(["عائشہ", name, "प्रिया"])) == [name]
+    (page,) = _pages(tmp_path, _invitation_for(name))
+    assert CODE in page
+    assert "no font on this computer" in page

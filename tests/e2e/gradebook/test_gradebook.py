@@ -37,6 +37,7 @@ from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.support.orphans import abandoned_history, session_at
+from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.support.small_school.gradebook import seed_gradebook
 
@@ -261,10 +262,10 @@ def test_only_an_unchanged_report_from_a_current_instructor_verifies(
     asyncio.run(seed_gradebook(classroom.instructor, classroom.course, [mia.person.number]))
     report = asyncio.run(report_by(classroom.instructor))
     assert status(report) == verify.EXIT_VALID
-    assert "80% (B)" in PdfReader(path, strict=True).pages[0].extract_text()
+    assert "80% (B)" in page_text(PdfReader(path, strict=True).pages[0])
     forged = replace(GradeReport.extract(report), summary=()).sign(mia.cluster_id, mia.keys.signing)
     for invalid in (
-        report.replace(b"Grade report", b"Grade retort"),
+        report.replace(b"/MediaBox [0", b"/MediaBox [9"),
         report + b"\n% an incremental update",
         forged.append_to(report.partition(REPORT_MARKER)[0]),
         asyncio.run(report_by(mia)),

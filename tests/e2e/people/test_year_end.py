@@ -16,6 +16,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.school.cohorts.cohorts import list_cohorts
 from tests.e2e.gradebook.test_gradebook import load, paste, percents, release
 from tests.e2e.lab import Classroom, sign_in
+from tests.support.pdf_text import page_text
 
 
 async def plan(admin: Session, *rows: str) -> RosterPlan:
@@ -81,7 +82,7 @@ def test_people_are_sorted_by_surname_and_each_class_starts_a_page(classroom: Cl
         invitations = await people.sort_by_class(admin, result.invited.invitations)
         assert [entry.name[:2] for entry in invitations] == ["Cy", "Di", "Bo", "Al"]
         pdf = PdfReader(io.BytesIO(await people.render_invitations_pdf(invitations=invitations, per_page=3)))
-        pages = [page.extract_text() for page in pdf.pages]
+        pages = [page_text(page) for page in pdf.pages]
         assert [(text.count("· 7A"), text.count("· 7B")) for text in pages] == [(1, 0), (0, 3)]
 
     asyncio.run(scenario())

@@ -285,3 +285,9 @@ def test_passphrase_in_digits_is_not_taken_for_the_pin(ines: Actor) -> None:
     ines.run(session.unlock(passphrase="2749"))
     digits = words_as_digits(get_demo_person(ines.school, "ines").passphrase)
     ines.run(session.unlock(passphrase=digits.replace("-", "")))
+
+
+def test_staff_are_told_whose_name_cannot_be_printed(ines: Actor) -> None:
+    invitation = PrintableInvitation("Li \U0010fffd", "2041", Role.STUDENT, "abacus acorn", "S")
+    show_invitations(ines.page.context, (invitation,))
+    ines.wait_for_text(f"no font for these names: {invitation.name} (2041)")

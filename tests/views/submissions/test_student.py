@@ -24,6 +24,7 @@ from lms_desktop.school.courses.materials import MaterialRow, list_unread_materi
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.signin import LockView
+from tests.support.pdf_text import page_text
 from tests.support.polling import eventually
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
@@ -179,7 +180,7 @@ def test_submit_view_receipt_and_resubmit(open_app, tmp_path: Path) -> None:
     actor.choose_file(tmp_path / "receipt.pdf")
     actor.wait_until(lambda: (tmp_path / "receipt.pdf").exists())
     (page,) = PdfReader(tmp_path / "receipt.pdf").pages
-    assert actor.window.session.school in page.extract_text()
+    assert actor.window.session.school in page_text(page)
 
     actor.settle()
     actor.press("submission.resubmit", settle=False)

@@ -25,6 +25,7 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.school.gradebook.terms import SchoolTerm
 from lms_desktop.trust.grade_reports import GradeReport
 from tests.e2e.gradebook.model.oracle import NO_TERM, Course, View
+from tests.support.pdf_text import page_text
 
 Snapshot = tuple[int | None, int | None]
 """An issued term total, and the year's total so far."""
@@ -117,7 +118,7 @@ async def check_documents(
     for title, grade in predicted.grades.items():
         _expect(f"exported {title}", _number(moodle[title]), grade and grade[0])
     pdf = await create_report(staff, book, line)
-    report, page = GradeReport.extract(pdf), PdfReader(io.BytesIO(pdf)).pages[0].extract_text()
+    report, page = GradeReport.extract(pdf), page_text(PdfReader(io.BytesIO(pdf)).pages[0])
     assert report.covers(pdf)
     printed = {
         title: _ratio(score)
