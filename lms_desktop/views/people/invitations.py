@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QCheckBox, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.cohorts.cohorts import titles_by_member
@@ -21,7 +21,7 @@ from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.file_actions import FileActions
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, relabel
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
 from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field, was_suspended
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
@@ -77,10 +77,12 @@ class InvitationsDialog(Dialog):
         self, parent: QWidget, context: PageContext, invitations: tuple[PrintableInvitation, ...]
     ) -> None:
         title = ngettext("Invitation", "{n} invitations", len(invitations)).format(n=len(invitations))
-        super().__init__(parent, "invitations", title, _("&Save as PDF ..."), context.messages, width=1190)
+        super().__init__(parent, "invitations", title, _("&Save as PDF ..."), context.messages, width=860)
         self._context = context
         self._invitations = invitations
         relabel(self.cancel_button, _("&Done"))
+        self._digits = named(QCheckBox(_("Code in digits")), "invitations.digits", _("Code in digits"))
+        self._digits.toggled.connect(lambda _checked: self._table.set_rows(self._selected()))
         self._table: Table[PrintableInvitation] = Table(
             "invitations.table",
             _("Invitations"),
@@ -88,8 +90,7 @@ class InvitationsDialog(Dialog):
                 Column(_("Name"), lambda invitation: invitation.name, 180, strong=True),
                 Column(_("Username"), lambda invitation: invitation.username, 140, muted=True),
                 Column(_("Class"), lambda invitation: ", ".join(invitation.classes), 70),
-                Column(_("Invitation code"), lambda invitation: invitation.code),
-                Column(_("Code in digits"), lambda invitation: format_as_digits(invitation.code), 330),
+                Column(_("Invitation code"), self._format_code),
             ],
             identity=lambda invitation: invitation.username,
         )
@@ -119,7 +120,7 @@ class InvitationsDialog(Dialog):
         self.add(
             self._warning,
             self._table,
-            hbox(label(_("PDF:"), "muted"), self._class, self.per_page, None, print_button),
+            hbox(label(_("PDF:"), "muted"), self._class, self.per_page, None, self._digits, print_button),
         )
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._choose_save_path)
@@ -130,6 +131,9 @@ class InvitationsDialog(Dialog):
         self.add_status(self._font_warning)
         self.tasks.start(self._check_fonts(), on_error=self.show_error)
         self.tasks.start(self._load_classes(), on_error=self.show_error)
+
+    def _format_code(self, invitation: PrintableInvitation) -> str:
+        return format_as_digits(invitation.code) if self._digits.isChecked() else invitation.code
 
     async def _check_fonts(self) -> None:
         names = await find_unprintable([invitation.name for invitation in self._invitations])
@@ -234,16 +238,6 @@ class ReinviteDialog(Dialog):
         self.on_submit = self._start_reinvite
         self._apply_filters()
         self.tasks.start(self._load_classes(), on_error=self.show_error)
-
-    async def _check_fonts(self) -> None:
-        names = await find_unprintable([invitation.name for invitation in self._invitations])
-        if names:
-            text = _(
-                "This computer has no font for these names: {names}. Their invitations still work. Write "
-                "the names on them by hand, and install a font before you print more."
-            )
-            affected = [f"{row.name} ({row.username})" for row in self._invitations if row.name in names]
-            self._font_warning.set_message(text.format(names=summarize_names(affected)), "warning")
 
     async def _load_classes(self) -> None:
         self._classes = titles_by_member(await self._context.session.query(list_cohorts))

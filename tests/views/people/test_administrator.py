@@ -261,7 +261,10 @@ def test_student_with_an_arabic_name_signs_in_with_digits_alone(
     ines.wait_for_text("get a new number as their username")
     assert ines.find("import.sheet").currentText() == "Arabic (Windows)"
     ines.press("import.ok", settle=False)
-    code = invitation_codes(ines)["2041"]
+    ines.find("invitations.digits").click()
+    row = list(invitation_codes(ines)).index("2041")
+    code = ines.find("invitations.table").model().index(row, 3).data()
+    assert code == words_as_digits(invitation_codes(ines)["2041"])
     ines.dialog("invitations").accept()
     ines.find("people.search").setText("احمد")
     ines.wait_until(lambda: [row.username for row in ines.page.table.rows.rows] == ["2041"])
@@ -270,7 +273,7 @@ def test_student_with_an_arabic_name_signs_in_with_digits_alone(
     view = student.window.sign_in_view
     student.wait_until(lambda: not student.window.tasks.running)
     view.username.setText("2041".translate(arabic_digits))
-    view.passphrase.setText(words_as_digits(code).translate(arabic_digits))
+    view.passphrase.setText(code.translate(arabic_digits))
     view.sign_in_button.click()
     digits = student.find("passphrase.digits").text()
     student.find("passphrase.written").click()

@@ -87,6 +87,12 @@ def test_completer_items_are_not_clipped(window: QWidget) -> None:
         popup.hide()
 
 
+def test_completer_ignores_accents_and_inserts_them(window: QWidget) -> None:
+    completer = make_completer(["Ada", "José Peña"], window)
+    completer.setCompletionPrefix("pena")
+    assert completer.currentCompletion() == "José Peña"
+
+
 def test_time_zone_list_opens_at_current_zone(window: QWidget) -> None:
     zones = time_zone_combo("a.zone", "Zone", "Europe/Oslo")
     place_widget(window, zones, 0.0)
