@@ -4,6 +4,7 @@ from PySide6.QtGui import QFontDatabase
 
 from lms_desktop.resources import resource
 
+CODE_FONT = "DejaVu Sans Mono"
 TEXT_FONTS = ("DejaVu Sans", "Noto Sans Devanagari", "Noto Sans Arabic")
 """Together they cover Latin, Greek, Cyrillic, Arabic, Hebrew and Devanagari, in regular and bold.
 

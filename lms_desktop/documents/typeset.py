@@ -26,7 +26,7 @@ from PySide6.QtGui import (
     QTextOption,
 )
 
-from lms_desktop.documents.fonts import TEXT_FONTS, load_bundled_fonts
+from lms_desktop.documents.fonts import CODE_FONT, TEXT_FONTS, load_bundled_fonts
 
 MAX_PAGES = 1_000
 DPI = 300
@@ -37,7 +37,7 @@ CODE_FONT_PT = 9.0
 LEADING = 1.25  # multiple of the font height
 MAX_LAYOUT_CHARS = 4_000  # Qt's layout time is superlinear in the line length
 NOTE_BACKGROUND = "#fff1b8"
-CODE_FONTS = ("DejaVu Sans Mono", *TEXT_FONTS)
+CODE_FONTS = (CODE_FONT, *TEXT_FONTS)
 BIDI_CONTROLS = (*range(0x202A, 0x202F), *range(0x2066, 0x206A), 0x200E, 0x200F)
 _GLYPHLESS_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Zs", "Zl", "Zp", "Mn", "Me", "Mc"})
 

@@ -13,6 +13,7 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses.course import add_material, edit_course
+from lms_desktop.documents.text_direction import layout_direction
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.text.bidi import ISOLATES, isolate, strip_isolates
 from lms_desktop.views.editor import commands
@@ -63,7 +64,7 @@ def from_the_left(layout: QTextLayout, text: str) -> str:
 
 def as_drawn(text: str, is_rtl: bool) -> str:
     option = QTextOption()
-    option.setTextDirection(direction.layout_direction(is_rtl))
+    option.setTextDirection(layout_direction(is_rtl))
     layout = QTextLayout(text)
     layout.setTextOption(option)
     layout.beginLayout()

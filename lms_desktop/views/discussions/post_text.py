@@ -7,8 +7,9 @@ from PySide6.QtCore import QEvent, QMimeData, QSize, Qt
 from PySide6.QtGui import QShowEvent, QTextDocument, QWheelEvent
 from PySide6.QtWidgets import QFrame, QSizePolicy, QTextEdit
 
+from lms_desktop.documents.text_direction import apply_directions
 from lms_desktop.text.bidi import strip_isolates
-from lms_desktop.views.viewer.text_direction import apply_directions, is_course_rtl
+from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import named
 from lms_desktop.views.widgets.screen_reader import make_reachable
 

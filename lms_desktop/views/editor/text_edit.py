@@ -33,6 +33,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.documents.preview.content import Formula, FormulaImage, ImageOutput
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
 from lms_desktop.documents.preview.formula_check import formula_problems
+from lms_desktop.documents.text_direction import layout_direction, set_block_direction, text_blocks
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS
@@ -70,10 +71,9 @@ from lms_desktop.views.editor.document import (
 from lms_desktop.views.editor.highlighter import ContentHighlighter
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, paint_embed, transparent_image
-from lms_desktop.views.viewer.text_direction import is_course_rtl, set_block_direction, text_blocks
+from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import Banner, find_ancestor, named
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import theme
 

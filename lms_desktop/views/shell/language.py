@@ -5,8 +5,8 @@ from __future__ import annotations
 from PySide6.QtCore import QLibraryInfo, QLocale, QTranslator
 from PySide6.QtWidgets import QApplication
 
+from lms_desktop.documents.text_direction import layout_direction
 from lms_desktop.i18n import is_right_to_left, set_language
-from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.theme import theme
 
 

@@ -44,6 +44,7 @@ from lms_desktop.documents.preview.content import (
 )
 from lms_desktop.documents.preview.embeds import render_embed, render_image_file
 from lms_desktop.documents.preview.speech import speak_embed, spoken_text
+from lms_desktop.documents.text_direction import apply_directions, layout_direction
 from lms_desktop.errors import UserFacingError
 from lms_desktop.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _
@@ -56,10 +57,9 @@ from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.viewer.embed_images import MAX_EMBED_PIXELS, fit_images, paint_embed, transparent_image
 from lms_desktop.views.viewer.external_links import confirm_open_link
 from lms_desktop.views.viewer.spoken_words import insert_spoken_words, spoken_positions
-from lms_desktop.views.viewer.text_direction import apply_directions, is_course_rtl
+from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
 from lms_desktop.views.widgets.common import find_ancestor, named, plain_tooltip
-from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.screen_reader import announce
 from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML, SPACER_HTML, theme

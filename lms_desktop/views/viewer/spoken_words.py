@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QTextCharFormat, QTextCursor, QTextDocument, QTextFormat, QTextFragment
 
+from lms_desktop.documents.text_direction import text_blocks
 from lms_desktop.i18n import _
-from lms_desktop.views.viewer.text_direction import text_blocks
 
 _SPOKEN_PROPERTY = QTextFormat.Property.UserProperty.value + 100
 

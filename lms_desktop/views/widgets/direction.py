@@ -19,10 +19,6 @@ _DIRECTION_MARKS = {False: "\N{LEFT-TO-RIGHT MARK}", True: "\N{RIGHT-TO-LEFT MAR
 _SAMPLE_CHARS = 500
 
 
-def layout_direction(is_rtl: bool) -> Qt.LayoutDirection:
-    return Qt.LayoutDirection.RightToLeft if is_rtl else Qt.LayoutDirection.LeftToRight
-
-
 def mirrored(rect: QRect, bounds: QRect) -> QRect:
     """Return where a rectangle belongs within `bounds` in the interface's direction."""
     if QGuiApplication.isLeftToRight():

@@ -17,7 +17,7 @@ from PySide6.QtCore import QObject, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QPalette
 from PySide6.QtWidgets import QApplication, QWidget
 
-from lms_desktop.documents.fonts import TEXT_FONTS, load_bundled_fonts
+from lms_desktop.documents.fonts import CODE_FONT, TEXT_FONTS, load_bundled_fonts
 from lms_desktop.i18n import N_
 from lms_desktop.resources import resource
 from lms_desktop.views.widgets.direction import BidiStyle
@@ -28,7 +28,7 @@ FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter", *T
 IMAGE_HTML = '<img src="{name}" alt="{text}" style="max-width: 100%">'
 FORMULA_HTML = '<img src="{name}" alt="{text}" style="vertical-align: middle">'
 SPACER_HTML = '<div style="font-size: 1px">&nbsp;</div>'
-CODE_FONTS = ("Cascadia Mono", "Consolas", "SF Mono", "DejaVu Sans Mono", "monospace")
+CODE_FONTS = ("Cascadia Mono", "Consolas", "SF Mono", CODE_FONT, "monospace")
 
 
 @dataclass(frozen=True, slots=True)

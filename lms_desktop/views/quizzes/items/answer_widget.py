@@ -12,13 +12,13 @@ from PySide6.QtWidgets import QLabel, QLineEdit, QWidget
 from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH, AnswerField, ItemPrompt, Response, ResponseFile
 from lms_desktop.assessment.text import item_plain_text, literal_text, needs_rich_text
+from lms_desktop.documents.text_direction import layout_direction
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.locales import Locale
 from lms_desktop.text.bidi import is_paragraph_rtl
 from lms_desktop.views.quizzes.items.item_text import ItemText, spoken_item_text
 from lms_desktop.views.viewer.text_direction import is_course_rtl
 from lms_desktop.views.widgets.common import named, vbox
-from lms_desktop.views.widgets.direction import layout_direction
 from lms_desktop.views.widgets.fields import DropDown
 
 MAX_DROP_DOWN_CHARS = 60
