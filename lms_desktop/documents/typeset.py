@@ -27,6 +27,7 @@ from PySide6.QtGui import (
 )
 
 from lms_desktop.documents.fonts import CODE_FONT, TEXT_FONTS, load_bundled_fonts
+from lms_desktop.text.bidi import is_paragraph_rtl, isolate
 
 MAX_PAGES = 1_000
 DPI = 300
@@ -139,14 +140,11 @@ class Typesetter:
         self._painter.end()
 
     def _draw_line(self, line: str, number: int, *, shaded: bool = False) -> None:
+        if self._code and not shaded:
+            option = _wrapping(is_rtl=False)
+        else:
+            line, option = directed_text(line)
         layout = QTextLayout(line, self._font, self._writer)
-        option = QTextOption()
-        option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
-        if self._code:
-            option.setTextDirection(Qt.LayoutDirection.LeftToRight)
-        elif _is_right_to_left(line):
-            option.setTextDirection(Qt.LayoutDirection.RightToLeft)
-            option.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignAbsolute)
         layout.setTextOption(option)
         width = self._area.width() - self._gutter
         layout.beginLayout()
@@ -204,9 +202,18 @@ class Typesetter:
         self._painter.setPen(Qt.GlobalColor.black)
 
 
-def _is_right_to_left(line: str) -> bool:
-    kinds = (unicodedata.bidirectional(char) for char in line)
-    return next((kind for kind in kinds if kind in ("L", "R", "AL")), "L") != "L"
+def directed_text(text: str) -> tuple[str, QTextOption]:
+    """Return prose with its isolates, and the option that wraps and aligns it in its own direction."""
+    is_rtl = is_paragraph_rtl(text, in_rtl=False)
+    return isolate(text, in_rtl=is_rtl), _wrapping(is_rtl=is_rtl)
+
+
+def _wrapping(*, is_rtl: bool) -> QTextOption:
+    side = Qt.AlignmentFlag.AlignRight if is_rtl else Qt.AlignmentFlag.AlignLeft
+    option = QTextOption(side | Qt.AlignmentFlag.AlignAbsolute)
+    option.setTextDirection(Qt.LayoutDirection.RightToLeft if is_rtl else Qt.LayoutDirection.LeftToRight)
+    option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
+    return option
 
 
 def document_font(*, code: bool) -> QFont:

@@ -11,6 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.submission_list import load_submission_list
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.paper.print_runs import load_print_runs, save_print_run
@@ -117,7 +118,8 @@ async def load_print_source(session: Session, assignment: int) -> PrintSource:
         run.content for run in await load_print_runs(session, course=row.course, assignment=assignment)
     )
     if row.quiz is None:
-        return PrintSource(row, students, runs)
+        course = await get_course(session, row.course)
+        return PrintSource(row, students, runs, locale=course.locale)
     quiz = await load_quiz(session, assignment)
     return PrintSource(
         row, students, runs, await load_staff_questions(session, quiz), quiz.withdrawn, quiz.locale
@@ -140,7 +142,7 @@ async def prepare_run(
     questions = source.questions
     if questions is None:
         printed = await print_pdf(
-            title, options, [CopyToPrint(name) for name in names], choices.pdf, progress
+            title, options, [CopyToPrint(name) for name in names], choices.pdf, progress, locale=source.locale
         )
         return PreparedRun(source, students, options, printed)
 

@@ -138,6 +138,8 @@ async def print_pdf(
     copies: Sequence[CopyToPrint],
     pdf: bytes,
     progress: PrintProgress | None = None,
+    *,
+    locale: Locale = NO_LOCALE,
 ) -> PrintedTest:
     """Print the teacher's own PDF, with each page scaled to fit between the corner codes.
 
@@ -150,7 +152,8 @@ async def print_pdf(
             hint=_("Choose a smaller file."),
         )
     return await _print(
-        PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), pdf), progress
+        PrintJob(_new_run_id(), current_language(), title, options, tuple(copies), pdf, locale=locale),
+        progress,
     )
 
 

@@ -14,7 +14,7 @@ import pypdfium2
 from pypdf import PageObject, PdfReader, PdfWriter
 from pypdf.generic import RectangleObject
 from PySide6.QtCore import QBuffer, QMarginsF, QPointF, QRectF, QSizeF
-from PySide6.QtGui import QColor, QImage, QPageSize, QPainter, QPdfWriter, QTextOption, QTransform
+from PySide6.QtGui import QColor, QImage, QPageSize, QPainter, QPdfWriter, QTransform
 
 from lms_desktop.assessment.annotations import Annotation, number_annotations
 from lms_desktop.documents.annotation_shapes import draw_pin, draw_shape, pin_position
@@ -26,6 +26,7 @@ from lms_desktop.documents.preview.pdf_render import PdfHandler
 from lms_desktop.documents.typeset import (
     Typesetter,
     create_pdf_writer,
+    directed_text,
     document_font,
     init_headless_qt,
     make_printable,
@@ -157,13 +158,11 @@ def _draw_margin(painter: QPainter, margin: QRectF, comments: Numbered) -> list[
     """Draw each comment as near to its pin as possible. Return those that do not fit."""
     painter.fillRect(margin, QColor(MARGIN_COLOUR))
     column = margin.adjusted(2 * PIN_RADIUS_PT + 1.5 * PADDING_PT, PADDING_PT, -PADDING_PT, 0)
-    option = QTextOption()
-    option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
     fitting = []
     overflow = []
     needed = 0.0
     for number, annotation in comments:
-        height = painter.boundingRect(column, _comment(annotation), option).height() + PADDING_PT
+        height = painter.boundingRect(column, *directed_text(_comment(annotation))).height() + PADDING_PT
         if needed + height > column.height():
             overflow.append(f"({number}) {_comment(annotation)}")
         else:
@@ -174,7 +173,9 @@ def _draw_margin(painter: QPainter, margin: QRectF, comments: Numbered) -> list[
         top = max(top, min(pin_position(annotation).y() - PIN_RADIUS_PT, column.bottom() - needed))
         centre = QPointF(margin.left() + PADDING_PT + PIN_RADIUS_PT, top + PIN_RADIUS_PT - 1)
         draw_pin(painter, centre, PIN_RADIUS_PT, number, annotation.colour)
-        painter.drawText(QRectF(column.left(), top, column.width(), height), _comment(annotation), option)
+        painter.drawText(
+            QRectF(column.left(), top, column.width(), height), *directed_text(_comment(annotation))
+        )
         top = top + height
         needed = needed - height
     return overflow

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pypdfium2 import raw
 from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
-from PySide6.QtGui import QBrush, QColor, QImage, QPainter, QPen, QPolygonF, QTextOption
+from PySide6.QtGui import QBrush, QColor, QImage, QPainter, QPen, QPolygonF
 
 from lms_desktop.documents.preview.pdf_annotations import (
     ICON_SUBTYPES,
@@ -16,7 +16,7 @@ from lms_desktop.documents.preview.pdf_annotations import (
     PdfAnnotation,
     sorted_notes,
 )
-from lms_desktop.documents.typeset import document_font, init_headless_qt
+from lms_desktop.documents.typeset import directed_text, document_font, init_headless_qt
 
 NOTE_FONT_PT = 9.0
 NOTE_COLOUR = "#6b3500"
@@ -119,8 +119,7 @@ def _draw_text(
     if background:
         painter.fillRect(box, QColor(background))
     text_rect = box.adjusted(PADDING_PT, 0, -PADDING_PT, 0)
-    option = QTextOption()
-    option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
+    text, option = directed_text(text)
     font = document_font(code=False)
     while True:
         font.setPointSizeF(font_pt)

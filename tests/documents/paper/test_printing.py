@@ -38,6 +38,7 @@ from lms_desktop.documents.paper.printing import (
 )
 from lms_desktop.documents.paper.scan_file import ScanFile
 from lms_desktop.i18n import set_language
+from lms_desktop.locales import get_locale
 from lms_desktop.wire import decode, encode
 from tests.support.paper import Mark, render_pages, scanner_pdf, write_copies
 from tests.support.polling import until
@@ -494,3 +495,16 @@ def test_unprintable_runs_get_a_clear_error() -> None:
     ):
         with pytest.raises(PrintError, match=message):
             printed(source, copies=copies)
+
+
+@pytest.mark.parametrize("answer_sheet", [False, True])
+def test_an_arabic_course_is_printed_from_right_to_left(answer_sheet: bool) -> None:
+    key = quiz_of(choice("DNA هو الحمض النووي في", "النواة", "الغشاء"))
+    settings = PrintOptions(answer_sheet=answer_sheet)
+    test = asyncio.run(print_quiz("Science", settings, COPIES[:1], key, locale=get_locale("ar_EG")))
+    (page,) = all_pages(test)
+    (group,) = page.bubbles
+    first, second = (x for x, _y in group.centres)
+    assert first > second > page.width / 2
+    assert "Durand" in text_in(test.copies, 0, page.width / 2, 0, page.width, 28 * MM)
+    assert not test.warnings

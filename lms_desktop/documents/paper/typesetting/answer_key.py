@@ -38,8 +38,9 @@ def key_group(
 ) -> PieceGroup:
     """Lay out the answers to one draw."""
     html = " · ".join(escape(part) for part in (heading, student) if part)
-    title = stack((texts.html(f'<p dir="ltr"><b>{html}</b></p>', width, name=student).whole, Piece(1 * MM)))
-    return PieceGroup([title, *_rows(texts, entries, width)], continued=title)
+    title = stack((texts.tight(f"<b>{html}</b>", width, name=student).whole, Piece(1 * MM)))
+    pieces = [texts.in_reading_order(piece, width) for piece in (title, *_rows(texts, entries, width))]
+    return PieceGroup(pieces, continued=pieces[0])
 
 
 def _rows(texts: TextLayouts, entries: KeyEntries, width: float) -> Iterator[Piece]:
@@ -47,17 +48,21 @@ def _rows(texts: TextLayouts, entries: KeyEntries, width: float) -> Iterator[Pie
     row = Piece(0)
     column = 0
     for label, answer in entries:
-        html = f'<p dir="ltr"><b>{label})</b>&nbsp; {escape(answer)}</p>'
-        text = texts.html(html, width, KEY_SIZE, _("Answer key"))
-        span = min(int((text.natural_width + 3 * MM) // pitch) + 1, COLUMNS)
+        bracketed = f"({label})" if texts.is_rtl else f"{label})"
+        number = texts.tight(f"<b>{bracketed}</b>", width, KEY_SIZE)
+        indent = number.width + 2 * MM
+        text = texts.tight(escape(answer), width - indent, KEY_SIZE, _("Answer key"))
+        first, *rest = (piece.moved(indent) for piece in text.slices)
+        entry = [overlay(number.whole, first), *rest]
+        span = min(int((indent + text.width + 3 * MM) // pitch) + 1, COLUMNS)
         if column + span > COLUMNS:
             yield row
             row = Piece(0)
             column = 0
         if span == COLUMNS:
-            yield from text.slices
+            yield from entry
         else:
-            row = overlay(row, text.whole.moved(column * pitch, 0.5 * MM))
+            row = overlay(row, stack(entry).moved(column * pitch, 0.5 * MM))
             column += span
     yield row
 

@@ -99,7 +99,7 @@ class PageWriter:
             copy=code.copy, page=code.page, count=page_count
         )
         header = stack((self._title_line(position, width), self._name_line(name, width)))
-        self._draw(header.moved(CODE_REACH, CODE_MARGIN))
+        self._draw(self._texts.in_reading_order(header, width).moved(CODE_REACH, CODE_MARGIN))
         area = body_rect(body.size)
         content = body.content.moved(area.left(), area.top())
         self._draw(content)
@@ -116,9 +116,9 @@ class PageWriter:
         for number, content in enumerate(contents, 1):
             self._start_page(size)
             position = _("Page {page} of {count}").format(page=number, count=len(contents))
-            below = self._texts.html(escape(subtitle), area.width()).whole.moved(down=1 * MM)
+            below = self._texts.tight(escape(subtitle), area.width()).whole.moved(down=1 * MM)
             header = stack((self._title_line(position, area.width()), below, _rule(area.width(), 1.5 * MM)))
-            self._draw(header.moved(area.left(), SIDE_MARGIN))
+            self._draw(self._texts.in_reading_order(header, area.width()).moved(area.left(), SIDE_MARGIN))
             self._draw(content.moved(area.left(), area.top()))
 
     def finish(self) -> bytes:
@@ -138,14 +138,14 @@ class PageWriter:
             self._painter.begin(self._writer)
 
     def _title_line(self, position: str, width: float) -> Piece:
-        right = self._texts.html(f'<p align="right">{escape(position)}</p>', width, SMALL_SIZE)
+        right = self._texts.tight(escape(position), width, SMALL_SIZE)
         room = width - right.natural_width - 3 * MM
         title = self._one_line(self._title, room, TITLE_SIZE)
-        return overlay(title, right.whole.moved(down=title.height - right.height - 0.3 * MM))
+        return overlay(title, right.whole.moved(width - right.width, title.height - right.height - 0.3 * MM))
 
     def _name_line(self, name: str, width: float) -> Piece:
         """A spare has the same line, for the student to write on."""
-        label = self._texts.html(escape(_("Name:")), width)
+        label = self._texts.tight(escape(_("Name:")), width)
         indent = label.natural_width + 2 * MM
         line = overlay(label.whole, self._one_line(name, width - indent, BODY_SIZE).moved(indent))
         return stack((line.moved(down=4.5 * MM), _rule(width, 1 * MM)))
@@ -158,8 +158,8 @@ class PageWriter:
         needed = QFontMetricsF(font).horizontalAdvance(text) + 1 * MM
         font.setPixelSize(max(min(size, int(size * width / needed)), SMALL_SIZE))
         shown = QFontMetricsF(font).elidedText(text, Qt.TextElideMode.ElideRight, width)
-        html = f'<p dir="ltr" style="white-space: pre"><b>{escape(shown)}</b></p>'
-        return self._texts.html(html, width, font.pixelSize(), text).whole
+        html = f'<p style="white-space: pre"><b>{escape(shown)}</b></p>'
+        return self._texts.tight(html, width, font.pixelSize(), text).whole
 
     def _instruction(self, width: float) -> Piece:
         lines = (

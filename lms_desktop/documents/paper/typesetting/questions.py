@@ -281,8 +281,7 @@ class QuestionPieces:
         return stack((self._tight(f"<i>{escape(note)}</i>", SMALL_SIZE, width).whole, Piece(SPACE / 2)))
 
     def _tight(self, html: str, size: int = BODY_SIZE, width: float = 100 * MM) -> LaidOutText:
-        """Lay out text at its natural width, so that it keeps its place when the question is mirrored."""
-        return self._texts.html(html, self._texts.html(html, width, size).natural_width, size)
+        return self._texts.tight(html, width, size)
 
     def _markdown(self, text: str, width: float) -> LaidOutText:
         return self._texts.markdown(text, width, self._context)

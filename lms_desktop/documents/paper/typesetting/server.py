@@ -35,7 +35,7 @@ from lms_desktop.documents.paper.typesetting.questions import (
     question_groups,
 )
 from lms_desktop.documents.paper.typesetting.text import TextContext, TextLayouts
-from lms_desktop.i18n import _, format_integer, ngettext, set_language
+from lms_desktop.i18n import _, format_integer, is_right_to_left, ngettext, set_language
 from lms_desktop.system.pipe_server import serve_requests
 
 MAX_RUN_PAGES: Final = 5_000
@@ -72,7 +72,9 @@ class _RunPrinter:
     def __init__(self, job: PrintJob) -> None:
         self._job = job
         self._paper = PAGE_SIZES[job.options.page_size]
-        self._texts = TextLayouts()
+        self._texts = TextLayouts(
+            is_rtl=job.locale.is_right_to_left if job.locale.tag else is_right_to_left()
+        )
         self._writer = PageWriter(self._texts, job.title)
         self._copies: list[PrintedCopy] = []
 
@@ -131,8 +133,9 @@ class _RunPrinter:
         return [PageBody(self._paper, page) for page in paginate(groups, area.height(), QUESTION_GAP)]
 
     def _answer_sheet(self, questions: Sequence[QuestionPieces]) -> list[PageBody]:
-        pages = answer_sheet_pages(questions, body_rect(self._paper).size())
-        return [PageBody(self._paper, page) for page in pages]
+        area = body_rect(self._paper)
+        pages = answer_sheet_pages(questions, area.size())
+        return [PageBody(self._paper, self._texts.in_reading_order(page, area.width())) for page in pages]
 
     def _question_paper(self, questions: Sequence[QuestionPieces]) -> bytes:
         groups = self._groups(questions, plain_body_rect(self._paper).width(), with_answers=False)

@@ -35,8 +35,10 @@ from lms_desktop.documents.preview.formulas import typeset_formula
 from lms_desktop.documents.preview.image_render import open_image
 from lms_desktop.documents.preview.sanitizer import render_html
 from lms_desktop.documents.preview.svg import rasterize_svg
+from lms_desktop.documents.text_direction import apply_directions
 from lms_desktop.documents.typeset import find_missing_glyphs, init_headless_qt
 from lms_desktop.i18n import _
+from lms_desktop.text.mirrored_tables import mirror_tables
 
 BODY_SIZE: Final = 10 * PT
 SMALL_SIZE: Final = 8 * PT
@@ -138,9 +140,10 @@ class _Picture(NamedTuple):
 
 
 class TextLayouts:
-    """Lays out and caches the texts of one print run."""
+    """Lays out and caches the texts of one print run. `is_rtl` is the direction of its course."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_rtl: bool) -> None:
+        self.is_rtl = is_rtl
         init_headless_qt()
         self.warnings: dict[str, None] = {}
         self._pictures: dict[str | Formula, _Picture | None] = {}
@@ -160,13 +163,21 @@ class TextLayouts:
         html = re.sub(r"(</?)h[1-6]", r"\1h4", html)  # which is as large as the body
         if context.blank_prefix:
             html = BLANK_MARKER.sub(lambda blank: f"__<b>{context.blank_prefix}{blank[1]}</b>__", html)
-        return self.html(html, width, size, context.name)
+        return self.html(mirror_tables(html, in_rtl=self.is_rtl), width, size, context.name)
 
     def html(self, html: str, width: float, size: int = BODY_SIZE, name: str = "") -> LaidOutText:
         """Lay out trusted HTML. `name` identifies it in warnings."""
         if not html.isascii():
             self._warn_of_glyphs(name, self._missing_glyphs(html))
         return self._lay_out(html, width, size)
+
+    def tight(self, html: str, width: float, size: int = BODY_SIZE, name: str = "") -> LaidOutText:
+        """Like `html`, at the text's natural width, so that its place does not depend on its direction."""
+        return self.html(html, self.html(html, width, size, name).natural_width, size, name)
+
+    def in_reading_order(self, piece: Piece, width: float) -> Piece:
+        """Mirror what was arranged from left to right, if the course runs the other way."""
+        return piece.mirrored(width) if self.is_rtl else piece
 
     def _new_layout(self, html: str, width: float, size: int) -> LaidOutText:
         document = QTextDocument()
@@ -183,6 +194,7 @@ class TextLayouts:
             kind = QTextDocument.ResourceType.ImageResource.value
             document.addResource(kind, QUrl(f"picture:{index}"), self._resources[int(index)])
         document.setHtml(html)
+        apply_directions(document, in_rtl=self.is_rtl)
         return LaidOutText(document, width)
 
     def _embed(self, embed: Embed, width: float, context: TextContext) -> str:
