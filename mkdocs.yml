@@ -29,6 +29,7 @@ nav:
       - guides/paper-tests.md
       - guides/paper-commands.md
       - guides/administrator.md
+      - guides/data-protection.md
       - guides/home-access.md
       - guides/install-debian.md
       - guides/install-windows.md

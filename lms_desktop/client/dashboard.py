@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
+from lms_desktop.client.audit.retention import load_retention_reminder
 from lms_desktop.client.courses.announcements import list_recent_announcements
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.grading.rewrap import list_pending_rewraps
@@ -100,6 +101,7 @@ class AdministratorOverview:
     backup_warning: str  # empty if backups are healthy
     is_sole_administrator: bool  # No other active administrator has signed in.
     machine_warnings: tuple[str, ...] = ()
+    retention_reminder: str = ""
 
 
 async def load_student_overview(session: Session) -> StudentOverview:
@@ -169,6 +171,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
         backup_warning=format_backup_warning(await get_backup_state(session)),
         machine_warnings=tuple(filter(None, warnings)),
+        retention_reminder=await load_retention_reminder(session),
         is_sole_administrator=administrators < 2,
         teaching=await load_instructor_overview(session),
     )

@@ -318,3 +318,10 @@ def _format_short_interval(elapsed: int) -> str:
 
 def _format_days(number: int) -> str:
     return ngettext("{n} day", "{n} days", number).format(n=number)
+
+
+def add_months(start: date, months: int) -> date:
+    """Return the same day so many months later, or the end of that month if it is shorter."""
+    year, month_index = divmod(start.year * 12 + start.month + months, 12)
+    end_of_month = date(year, month_index + 1, 1) - timedelta(days=1)
+    return end_of_month.replace(day=min(start.day, end_of_month.day))

@@ -36,6 +36,7 @@ class Outcome(IntEnum):
     NOT_IN_COURSE = 26
     WRITTEN_BEFORE_ERASURE = 560
     NOT_SENT = 561
+    PERSON_RETURNED = 562
 
     # Quizzes.
     NOT_A_QUIZ = 450
@@ -254,6 +255,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.WRITTEN_BEFORE_ERASURE: N_(
         "An administrator erased the student's data while this was waiting to sync, so it was erased too."
     ),
+    Outcome.PERSON_RETURNED: N_("The account was reactivated after this erasure was prepared."),
     Outcome.NOT_SENT: N_("The web page could not send it, and gives the reason."),
     Outcome.UNKNOWN_PERSON: N_("User not found."),
     Outcome.PERSON_INACTIVE: N_("This person's account has been deactivated."),

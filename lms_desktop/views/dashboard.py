@@ -613,7 +613,7 @@ class AdministratorDashboard(TeachingDashboard):
 
     def _build_notices(self, overview: api.AdministratorOverview) -> list[QWidget]:
         """Return a banner for each page that has something to attend to."""
-        people = _(
+        advice = _(
             "You are the only administrator. If you lose your passphrase, no one will be able "
             "to add people or computers or restore a backup. Add a second administrator on the "
             "People page."
@@ -622,6 +622,9 @@ class AdministratorDashboard(TeachingDashboard):
             filter(None, (self._space_warning, *overview.machine_warnings, _rejected_joins_text(overview)))
         )
         machines = "\n".join(filter(None, (warnings, _storage_advice(overview))))
+        people = "\n".join(
+            filter(None, (overview.retention_reminder, advice if overview.is_sole_administrator else ""))
+        )
         notices = (
             (overview.backup_warning, "warning", _("&Backups"), Route("backup", 0, _("Backups"))),
             (
@@ -631,8 +634,8 @@ class AdministratorDashboard(TeachingDashboard):
                 Route("machines", 0, _("Computers")),
             ),
             (
-                people if overview.is_sole_administrator else "",
-                "accent",
+                people,
+                "warning" if overview.retention_reminder else "accent",
                 _("People"),
                 Route("people", 0, _("People")),
             ),

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.audit.audit import Checkpoint, Purge
 from lms_desktop.school.audit.rejections import RejectionSeen, SubmissionDismiss, UnsentWorkReport
+from lms_desktop.school.audit.retention import RetentionSet
 from lms_desktop.school.cohorts.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.courses.announcements import (
     Announcement,
@@ -195,6 +196,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CohortDelete: ("administrator",),
     YearEnd: ("administrator",),
     TutorGroupSet: ("administrator",),
+    RetentionSet: ("administrator",),
     TermsSave: ("administrator",),
     CohortLink: STAFF_AND_ADMINISTRATOR,
     CourseEnrol: STAFF_AND_ADMINISTRATOR,
@@ -405,6 +407,7 @@ def _build_scenario() -> Scenario:
         TutorGroupSet(cohort, course),
         CohortDelete(cohort),
         YearEnd((course,), True),
+        RetentionSet(24),
         TermsSave((SchoolTerm(1, "2026–27", "Autumn", 100, 199),)),
         CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),

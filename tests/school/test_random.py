@@ -133,6 +133,7 @@ class CommandFuzzer:
         if kind is str:
             known = {
                 "zone": ZONE,
+                "locale": "fr_FR",
                 "run": "TESTRUN001",
                 "url": "https://home.example.org",
                 "page_url": "",

@@ -39,6 +39,7 @@ from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.settings import SchoolSettingsDialog
 from lms_desktop.views.shell.terms_dialog import TermsDialog
 from lms_desktop.views.shell.window import AppWindow
+from tests.screens.data_protection import retention_screens
 from tests.support.terms import three_terms
 from tests.views.barrier import wait_for_render
 from tests.views.camera import Camera
@@ -83,6 +84,7 @@ async def administrator_screens(
         "erase-entry", window, EraseEntryDialog(window, context, 118, sentence, lambda: None)
     )
     await camera.capture_page("audit-person", window, Route("audit", mia.person, mia.name))
+    await retention_screens(camera, window, context)
     await camera.capture_page("computers", window, Route("machines"))
     page = await machines_api.load_overview(session)
     for name, dialog in (

@@ -12,6 +12,7 @@ import os
 import tempfile
 from pathlib import Path
 
+from tests.screens.data_protection import download_screen
 from tests.screens.languages import PSEUDO, use_language
 from tests.screens.paper_pile import paper_pile_screens
 from tests.screens.paper_printing import paper_printing_screens
@@ -212,6 +213,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     await camera.capture_page("settings", window, Route("settings"))
     settings = current_page(window)
     pairing = Pairing("https://homework.example.org/#pair=7K2QD-M9XWA-4TRB0-HZ6NE", bytes(32), bytes(32))
+    await download_screen(camera, window, settings.context)
     await camera.capture_dialog("pair-device", window, PairDeviceDialog(settings, settings.context))
     await camera.capture_dialog(
         "pairing-code", window, PairingCodeDialog(settings, settings.context, pairing)

@@ -32,6 +32,7 @@ from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import read_single_file
 from tests.e2e.machines.test_restore import restore_latest
 from tests.node.launcher import node_command
+from tests.support.archives import export_archive
 from tests.support.polling import eventually
 from tests.upgrade.golden.release import (
     ARCHIVE_FILE,
@@ -99,6 +100,30 @@ async def assert_opens(release: Path, folder: Path, days_later: int) -> None:
             typed.stop()
             await phone.local_autosaves.flush()
             assert [typed.answer.text] == golden.seen["typed answers"]
+            await assert_exports(node, golden, folder)
+
+
+async def assert_exports(node: DemoNode, golden: GoldenSchool, folder: Path) -> None:
+    """A golden school has every type of record, so this runs every exporter."""
+    mia, yusuf, omar = [await golden.sign_in(node, name) for name in ("mia", "yusuf", "omar")]
+    for user in (mia, omar):
+        archive = await export_archive(user, mia.person.number, folder)
+        for text in (
+            "Checked again.",
+            "See my notes.",
+            "What is it?",
+            "The axis is tilted.",
+            "Half a thought",
+            "Half an answer",
+        ):
+            assert text in archive, text
+        assert "Yusuf" not in archive
+        assert bool(archive.omissions) == (user is mia), "the questions of her open quiz are withheld"
+        assert all("not been released" in omission for omission in archive.omissions), archive.omissions
+    for user in (yusuf, omar):
+        archive = await export_archive(user, yusuf.person.number, folder)
+        assert ("Not released." in archive) == (user is omar)
+        assert mia.person.name not in archive
 
 
 @every_release

@@ -16,6 +16,7 @@ from lms_desktop.school.grading.grades import GradeCorrect, GradeDraft, GradeFil
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
 from lms_desktop.school.messages.threads import StaffThreadCreate, ThreadCreate, ThreadPost
 from lms_desktop.school.paper.placements import PileDelete, UnassignedScansRow, count_unassigned_scans
+from lms_desktop.school.people.erasures import erased_username
 from lms_desktop.school.people.people import PersonRename
 from lms_desktop.school.submissions.receipt_verification import ReceiptClaim
 from lms_desktop.school.submissions.submissions import Submission
@@ -70,6 +71,18 @@ class PersonalContent:
         return tuple(text.format(n=count) for count, text in counts if count)
 
 
+def combine_content(contents: Sequence[PersonalContent]) -> PersonalContent:
+    """Return several people's own content as one, for a preview."""
+    return PersonalContent(
+        own=tuple(entry for content in contents for entry in content.own),
+        published=(),
+        names=(),
+        file_bytes=sum(content.file_bytes for content in contents),
+        kinds=sum((content.kinds for content in contents), Counter()),
+        unassigned=tuple(dict.fromkeys(test for content in contents for test in content.unassigned)),
+    )
+
+
 async def find_personal_content(session: Session, *, person: int) -> PersonalContent:
     """Return the log entries relating to a person that can still be erased."""
     rows = await session.query(list_erasable_entries, person)
@@ -91,17 +104,13 @@ def erased_name(person: int) -> str:
     return _("Former member {number}").format(number=person)
 
 
-def erased_username(person: int) -> str:
-    """Return the placeholder that replaces an erased person's username."""
-    return f"former.{person}"
-
-
 async def erase(
     session: Session,
     *,
     entries: Sequence[int],
     reason: str,
     person: int | None = None,
+    departure: int = 0,
     on_progress: Callable[[int], None] = lambda done: None,
 ) -> bool:
     """Purge the content of log entries on every machine.
@@ -111,6 +120,7 @@ async def erase(
         reason: Recorded in the audit log.
         person: Set when erasing all of a person's data. Their instructors' clients then also erase the
             reasons for their extensions and exemptions, even if there are no entries.
+        departure: If not 0, nodes reject it if `person` has returned since this deactivation.
         on_progress: Called with the number of entries sent so far.
 
     Returns:
@@ -127,14 +137,17 @@ async def erase(
     is_committed = True
     for start in range(0, len(indexes) or int(person is not None), MAX_PURGE_ENTRIES):
         batch = tuple(indexes[start : start + MAX_PURGE_ENTRIES])
-        sent = await session.send(Purge(batch, clean_reason, person), label=_("Erase content"))
+        sent = await session.send(Purge(batch, clean_reason, person, departure), label=_("Erase content"))
         is_committed = is_committed and not sent.is_pending
         on_progress(start + len(batch))
     return is_committed
 
 
-async def erase_names(session: Session, *, person: int, entries: Sequence[int], reason: str) -> bool:
+async def erase_names(
+    session: Session, *, person: int, entries: Sequence[int], reason: str, departure: int = 0
+) -> bool:
     """Replace a person's name and username with placeholders, then `erase` the entries that held them."""
-    command = PersonRename(person, erased_name(person), erased_username(person))
+    command = PersonRename(person, erased_name(person), erased_username(person), departure=departure)
     sent = await session.send(command, label=_("Change name and username"))
-    return await erase(session, entries=entries, reason=reason, person=person) and not sent.is_pending
+    is_committed = await erase(session, entries=entries, reason=reason, person=person, departure=departure)
+    return is_committed and not sent.is_pending

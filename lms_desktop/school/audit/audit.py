@@ -18,7 +18,9 @@ from lms_desktop.school.machines.machines import MachineUpdate
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.paper.placements import STUDENT_SCANS_SQL
 from lms_desktop.school.people.erasures import (
+    Departure,
     erasure_mark,
+    require_not_returned,
     schedule_erasure,
     scheduled_erasures,
     set_erasure_mark,
@@ -72,6 +74,7 @@ class Purge(Command):
     ]
     reason: Annotated[str, single_line(limits.MAX_REASON_LENGTH)]
     person: Number | None = None
+    departure: Departure = 0
 
 
 class Checkpoint(Command):
@@ -200,6 +203,7 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
     _require_purge_permission(db, command, ctx, is_automatic=is_automatic)
     if command.person is not None:
         role_of(db, command.person)  # Rejects an unknown person.
+    require_not_returned(db, command.person, command.departure)
     erased_forms = _require_erasable(command.entries, ctx)
     newly_erased = _erase_entries(db, erased_forms, ctx)
     effects = tuple((index, erased_hash) for index, (_kind, erased_hash) in newly_erased.items())

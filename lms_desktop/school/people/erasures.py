@@ -16,14 +16,33 @@ from lms_desktop.wire import Count, Since
 
 ErasureStamp = Annotated[Count, Since(2)]
 """The result of `get_erasure_stamp` when content was written."""
+Departure = Annotated[Count, Since(2)]
+"""The log index of a person's deactivation, on which a command is conditional, or 0 for no condition."""
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_erasure_marks (
     person INTEGER PRIMARY KEY,
     position INTEGER NOT NULL
 );
+CREATE TABLE IF NOT EXISTS school_departures (
+    person INTEGER PRIMARY KEY,
+    position INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL
+);
 CREATE TABLE IF NOT EXISTS school_scheduled_erasures (position INTEGER PRIMARY KEY);
 """)
+
+
+def erased_username(person: int) -> str:
+    """Return the placeholder that replaces an erased person's username."""
+    return f"former.{person}"
+
+
+def require_not_returned(db: Database, person: int | None, departure: Departure) -> None:
+    """Reject a conditional command if the person has been reactivated since, even if they have left again."""
+    if departure:
+        sql = "SELECT count(*) FROM school_departures WHERE person = ? AND position = ?"
+        require(select_int(db, sql, (person, departure)), Outcome.PERSON_RETURNED)
 
 
 def set_erasure_mark(db: Database, person: int, index: int) -> None:

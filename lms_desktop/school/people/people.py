@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people.erasures import Departure, require_not_returned
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote
 from lms_desktop.school.rules import (
@@ -131,6 +132,7 @@ class PersonRename(Command):
     email_hash: RosterHash = b""
     surname: Surname = ""
     sort_name: SortName = b""
+    departure: Departure = 0
 
 
 _ACCEPTANCE_TAG = b"LMS/v1/accept\0"
@@ -378,7 +380,11 @@ def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: Comman
     if role_of(db, command.person) is Role.ADMINISTRATOR and not command.active:
         _require_other_administrator(db, command.person)
     db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (command.active, command.person))
-    if not command.active:
+    if command.active:
+        db.execute("DELETE FROM school_departures WHERE person = ?", (command.person,))
+    else:
+        departure = (command.person, ctx.index, ctx.timestamp)
+        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?)", departure)
         end_grants(db, "person", command.person)
     return RuleResult(
         (command.person, command.active),
@@ -446,6 +452,7 @@ def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandCon
 )
 def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
+    require_not_returned(db, command.person, command.departure)
     row = require_row(
         db,
         Outcome.UNKNOWN_PERSON,

@@ -1,20 +1,26 @@
-"""Confirmation dialogs for permanent data erasure."""
+"""Dialogs for permanent data erasure and for the retention period."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from PySide6.QtWidgets import QCheckBox, QLineEdit, QWidget
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.client.audit import erasure as api
-from lms_desktop.client.formatting import format_size
+from lms_desktop.client.audit.retention import erase_leavers, set_retention
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.formatting import format_full_date, format_size, normalize_username
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
+from lms_desktop.school.audit.retention import MAX_RETENTION_MONTHS, OverdueLeaverRow
+from lms_desktop.school.people.erasures import erased_username
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, escape_mnemonics, label, named
+from lms_desktop.views.widgets.check_list import CheckList
+from lms_desktop.views.widgets.common import Banner, escape_mnemonics, hbox, label, named, vbox
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.number_fields import SpinBox
 
 MAX_TESTS_LISTED = 3
 RETAINED_NOTICE = N_(
@@ -32,6 +38,32 @@ BACKUPS_NOTICE = N_(
 )
 
 
+def _describe_content(content: api.PersonalContent) -> str:
+    lines = list(content.summary)
+    if not lines:
+        return _("This person has no submissions, questions or grades to erase.")
+    heading = _("The following will be permanently erased from every computer:")
+    if content.file_bytes:
+        lines.append(_("{size} of files in total").format(size=format_size(content.file_bytes)))
+    return "\n".join((heading, *(f"•  {line}" for line in lines)))
+
+
+def _describe_unassigned(content: api.PersonalContent) -> str:
+    tests = content.unassigned
+    lines = [
+        _(
+            "Scanned pages that are assigned to nobody are not erased, and some may be this student's. "
+            "Ask the instructors to assign or delete them first:"
+        )
+    ]
+    for test in tests[:MAX_TESTS_LISTED]:
+        pages = ngettext("{n} page", "{n} pages", test.count).format(n=test.count)
+        lines.append(f"•  {test.course_title} · {test.title} · {pages}")
+    if len(tests) > MAX_TESTS_LISTED:
+        lines.append("•  …")
+    return "\n".join(lines) if tests else ""
+
+
 class _EraseDialog(Dialog):
     """Base class for erasure dialogs, which require a reason and a typed confirmation."""
 
@@ -43,8 +75,12 @@ class _EraseDialog(Dialog):
         title: str,
         expected_text: str,
         hint: str,
+        *,
+        width: int = 520,
     ) -> None:
-        super().__init__(parent, object_name, title, _("&Erase permanently"), context.messages, risk="danger")
+        super().__init__(
+            parent, object_name, title, _("&Erase permanently"), context.messages, risk="danger", width=width
+        )
         self._expected_text = expected_text
         self.reason = named(QLineEdit(), f"{object_name}.reason", _("Reason"))
         self.reason.setMaxLength(limits.MAX_REASON_LENGTH)
@@ -58,7 +94,10 @@ class _EraseDialog(Dialog):
 
     def validate(self) -> None:
         """Enable the Erase button once there is a reason and a matching confirmation."""
-        ready = bool(self.reason.text().strip()) and self.confirmation.text().strip() == self._expected_text
+        ready = (
+            bool(self.reason.text().strip())
+            and normalize_username(self.confirmation.text()) == self._expected_text
+        )
         self.submit_button.setEnabled(ready)
 
     def report_result(self, is_committed: bool) -> None:
@@ -114,15 +153,19 @@ class ErasePersonDialog(_EraseDialog):
         self.names = named(
             QCheckBox(
                 _("Replace their &name and username with “{name}” and “{username}”").format(
-                    name=api.erased_name(person.person), username=api.erased_username(person.person)
+                    name=api.erased_name(person.person), username=erased_username(person.person)
                 )
             ),
             "erase_person.names",
             _("Replace their name and username"),
         )
-        self.add(self._build_summary())
+        self.add(label(_describe_content(content), wrap=True))
         if content.unassigned:
-            self.add(self._build_scan_warning())
+            self.add(
+                named(
+                    Banner(_describe_unassigned(content), "warning"), "erase_person.scans", _("Scanned pages")
+                )
+            )
         if content.published:
             kept = _("The grades, attendance and report cards that they entered for students are kept.")
             self.add(self.published, label(kept, "muted", wrap=True))
@@ -138,32 +181,6 @@ class ErasePersonDialog(_EraseDialog):
         self.on_submit = self._erase
         self.validate()
         FormAutosave(self, context, str(person.person), only=[self.reason])
-
-    def _build_summary(self) -> QWidget:
-        lines = list(self._content.summary)
-        if not lines:
-            return label(_("This person has no submissions, questions or grades to erase."), wrap=True)
-        heading = _("The following will be permanently erased from every computer:")
-        if self._content.file_bytes:
-            lines.append(_("{size} of files in total").format(size=format_size(self._content.file_bytes)))
-        return label("\n".join((heading, *(f"•  {line}" for line in lines))), wrap=True)
-
-    def _build_scan_warning(self) -> QWidget:
-        tests = self._content.unassigned
-        lines = [
-            _(
-                "Scanned pages that are assigned to nobody are not erased, and some may be this student's. "
-                "Ask the instructors to assign or delete them first:"
-            )
-        ]
-        for test in tests[:MAX_TESTS_LISTED]:
-            pages = ngettext("{n} page", "{n} pages", test.count).format(n=test.count)
-            lines.append(f"•  {test.course_title} · {test.title} · {pages}")
-        if len(tests) > MAX_TESTS_LISTED:
-            lines.append("•  …")
-        banner = named(Banner(), "erase_person.scans", _("Scanned pages"))
-        banner.set_message("\n".join(lines), "warning")
-        return banner
 
     @property
     def entries(self) -> Sequence[int]:
@@ -236,3 +253,110 @@ class EraseEntryDialog(_EraseDialog):
     async def _erase(self) -> None:
         self.report_result(await api.erase(self._session, entries=self.entries, reason=self.reason.text()))
         self._on_done()
+
+
+class EraseLeaversDialog(_EraseDialog):
+    """Previews and erases the students who are past the retention period. Closing it stops the erasure."""
+
+    def __init__(self, parent: QWidget, context: PageContext, leavers: Sequence[OverdueLeaverRow]) -> None:
+        hint = _("Type the number of selected students to confirm. This cannot be undone.")
+        super().__init__(parent, context, "erase_leavers", _("Erase leavers"), "", hint, width=920)
+        self._session = context.session
+        self._leavers = {leaver.person: leaver for leaver in leavers}
+        self._contents: dict[int, api.PersonalContent] = {}
+        self.students = CheckList("erase_leavers.students", _("Students"))
+        text = _("{name} ({username}), left on {date}")
+        labels = {
+            row.person: text.format(
+                name=row.name, username=row.username, date=format_full_date(row.left_at, context.zone)
+            )
+            for row in leavers
+        }
+        self.students.set_choices(labels, labels)
+        self.students.itemChanged.connect(lambda _item: self._show_preview())
+        self._count = label("", "strong")
+        self._summary = label("", wrap=True)
+        self._scans = Banner()
+        self._bar = named(QProgressBar(), "erase_leavers.progress", _("Progress"))
+        self._bar.setTextVisible(False)
+        self.reason.setText(_("The retention period has ended"))
+        form = vbox(self.students, self._count, self._reason_field, self._confirmation_field, stretch=0)
+        preview = vbox(
+            self._summary,
+            label(_("Their names and usernames are erased too."), wrap=True),
+            self._scans,
+            label(_(RETAINED_NOTICE), "muted", wrap=True),
+            label(_(OVERRIDES_NOTICE), "muted", wrap=True),
+            label(_(BACKUPS_NOTICE), "muted", wrap=True),
+            None,
+        )
+        columns = hbox(form, preview, gap=24)
+        columns.setStretch(0, 5)
+        columns.setStretch(1, 4)
+        self.add(columns)
+        self.add_status(self._bar)
+        self.on_submit = self._erase
+        self.validate()
+        FormAutosave(self, context, "leavers", only=[self.reason])
+        self.tasks.start(self._load_preview(), on_error=self.show_error)
+
+    def validate(self) -> None:
+        """Also require a finished preview of at least one student."""
+        super().validate()
+        if not self._expected_text or self.tasks.is_running("work"):
+            self.submit_button.setEnabled(False)
+
+    async def _load_preview(self) -> None:
+        self._bar.setRange(0, len(self._leavers))
+        for person in self._leavers:
+            self._contents[person] = await api.find_personal_content(self._session, person=person)
+            self._bar.setValue(len(self._contents))
+        self._bar.hide()
+        self._show_preview()
+
+    def _show_preview(self) -> None:
+        if len(self._contents) < len(self._leavers):
+            return
+        selected = self.students.checked()
+        count = len(selected)
+        content = api.combine_content([self._contents[person] for person in selected])
+        self._count.setText(ngettext("{n} student selected", "{n} students selected", count).format(n=count))
+        self._summary.setText(_describe_content(content) if content.own else "")
+        self._scans.set_message(_describe_unassigned(content), "warning")
+        self._expected_text = str(count) if count else ""
+        self.validate()
+
+    async def _erase(self) -> None:
+        selected = [self._leavers[person] for person in self.students.checked()]
+        self.students.setEnabled(False)
+        self._bar.setRange(0, len(selected))
+        self._bar.setValue(0)
+        self._bar.show()
+        skipped = await erase_leavers(
+            self._session, selected, reason=self.reason.text(), on_progress=self._bar.setValue
+        )
+        if len(skipped) < len(selected):
+            self.report_result(is_committed=True)
+        if skipped:
+            self.messages.warning(
+                _("Skipped: {names}").format(names=summarize_names([leaver.name for leaver in skipped])),
+                hint=_(
+                    "They have returned, were erased already, or are no longer past the retention period."
+                ),
+            )
+
+
+class RetentionDialog(Dialog):
+    """Sets how long the school keeps the data of students who have left."""
+
+    def __init__(self, parent: QWidget, context: PageContext, months: int) -> None:
+        super().__init__(parent, "retention", _("Retention period"), _("&Save"), context.messages)
+        self.months = named(SpinBox(), "retention.months", _("Retention period"))
+        self.months.setRange(0, MAX_RETENTION_MONTHS)
+        self.months.setValue(months)
+        hint = _(
+            "Counted from the day on which a student's account is deactivated. Administrators are then "
+            "reminded to erase the data. Nothing is erased automatically. Enter 0 for no reminders."
+        )
+        self.add(form_field(_("&Months to keep a leaver's data"), self.months, hint))
+        self.on_submit = lambda: set_retention(context.session, self.months.value())

@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QLineEdit, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.audit import erasure
+from lms_desktop.client.audit.retention import load_overdue_leavers, load_retention_reminder
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.cohorts.year_end import end_year, is_awaiting_roster
 from lms_desktop.client.files.printouts import PrintableInvitation
@@ -24,7 +25,7 @@ from lms_desktop.school.cohorts.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import AccountRow
 from lms_desktop.text.folding import matches_query
-from lms_desktop.views.audit.erasure import ErasePersonDialog
+from lms_desktop.views.audit.erasure import EraseLeaversDialog, ErasePersonDialog
 from lms_desktop.views.cohorts.cohorts import CohortsDialog
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
@@ -113,6 +114,12 @@ class PeoplePage(Page):
         RowMenu(self.table, "people", self._list_actions)
         content = QWidget()
         self._year_end = self._build_year_end_banner()
+        review = button(
+            _("Review and erase ..."),
+            "people.erase_leavers",
+            on_click=lambda: self.tasks.start(self._review_leavers(), key="erase"),
+        )
+        self._retention = Banner("", "warning", review)
         self._awaits_roster = False
         end = button(
             _("End school &year ..."), "people.year_end", on_click=lambda: YearEndDialog(self, context).open()
@@ -123,11 +130,12 @@ class PeoplePage(Page):
             vbox(
                 vbox(header, summary, gap=2),
                 self._year_end,
+                self._retention,
                 hbox(self.search, None),
                 self.table,
                 gap=12,
                 margins=(24, 24, 24, 20),
-                stretch=3,
+                stretch=4,
             )
         )
         self.set_content(content)
@@ -148,6 +156,7 @@ class PeoplePage(Page):
         self._awaits_roster = await is_awaiting_roster(self.session)
         reminder = _("Import the new roster to finish the year end.")
         self._year_end.set_message(reminder if self._awaits_roster else "", "warning")
+        self._retention.set_message(await load_retention_reminder(self.session), "warning")
         self._classes = titles_by_member(await self.session.query(list_cohorts))
         self._taught = await list_taught_students(self.session)
         self.show_people(await api.list_accounts(self.session))
@@ -284,6 +293,9 @@ class PeoplePage(Page):
             self.messages,
             toggle_active,
         )
+
+    async def _review_leavers(self) -> None:
+        EraseLeaversDialog(self, self.context, await load_overdue_leavers(self.session)).open()
 
     def _erase(self, person: AccountRow) -> None:
         self.tasks.start(self._open_erase_dialog(person), key="erase")

@@ -18,12 +18,14 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.tutor.languages import describe_safety_languages
 from lms_desktop.i18n import REVIEWED_LANGUAGES, _, available_languages, current_language, ngettext, pgettext
 from lms_desktop.school import limits
+from lms_desktop.school.audit.retention import RetentionSet, get_retention
 from lms_desktop.school.gradebook.terms import TermsSave
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.machines.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.appearance import AppearanceRow
 from lms_desktop.school.report_cards.cards import ReportCard
+from lms_desktop.views.audit.erasure import RetentionDialog
 from lms_desktop.views.home_access.devices import DevicesDialog
 from lms_desktop.views.home_access.pairing import PairDeviceDialog
 from lms_desktop.views.home_access.settings import AccessSettingsDialog
@@ -175,6 +177,7 @@ class SettingsPage(Page):
                     ),
                     Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
                     *self._build_report_cards(),
+                    self._build_data_card(),
                     Card(
                         label(_("This computer"), "section"),
                         label(
@@ -219,6 +222,38 @@ class SettingsPage(Page):
         )
         hint = label(_("Confirms that a PDF or a paper copy comes from this school."), "small", wrap=True)
         return [Card(label(_("Report cards"), "section"), hint, hbox(check, None), gap=8)]
+
+    def _build_data_card(self) -> Card:
+        role = self.session.person.role
+        export = button(
+            _("Download your data ...") if role is Role.STUDENT else _("Export a student's data ..."),
+            "settings.export_data",
+            icon_name="download",
+            on_click=lambda: self.tasks.start(self._export_data(), key="export_data"),
+        )
+        card = Card(label(_("Data protection"), "section"), hbox(export, None), gap=8)
+        if role is Role.ADMINISTRATOR and self.session.supports(RetentionSet):
+            retention = button(
+                _("Retention period ..."),
+                "settings.retention",
+                icon_name="calendar",
+                on_click=lambda: self.tasks.start(self._edit_retention(), key="retention"),
+            )
+            card.body.addLayout(hbox(retention, None))
+        return card
+
+    async def _export_data(self) -> None:
+        from lms_desktop.client.personal_data.export import list_exportable_students  # rarely needed
+        from lms_desktop.views.shell.data_export import DataExportDialog
+
+        students = await list_exportable_students(self.session)
+        if not students:
+            raise InvalidInputError(_("Only a student's instructors can export their data."))
+        DataExportDialog(self, self.context, students).open()
+
+    async def _edit_retention(self) -> None:
+        (retention,) = await self.session.query(get_retention)
+        RetentionDialog(self, self.context, retention.months).open()
 
     def _check_card(self) -> None:
         from lms_desktop.views.report_cards.card_view import CheckCardDialog  # rarely needed

@@ -24,6 +24,7 @@ from lms_desktop.client import records
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit import erasure, rejections
+from lms_desktop.client.audit.retention import set_retention
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
 from lms_desktop.client.courses.staff import save_group, set_staff
@@ -611,6 +612,7 @@ class Story:
         await year_end.end_year(admin, courses=[following])
         await course.archive_course(staff, course=following, archived=False)
         await course.unenrol(staff, course=here, student=zofia)
+        await set_retention(admin, 24)
         await people.set_active(admin, person=zofia, active=False)
         content = await erasure.find_personal_content(admin, person=zofia)
         await erasure.erase(admin, entries=content.own, reason="Left", person=zofia)

@@ -38,6 +38,8 @@ from tests.views.school import get_demo_person, open_session
 OpenApp = Callable[[str], Actor]
 
 WITHOUT_AUTOSAVE = {
+    "DataExportDialog": "it only chooses what to download",
+    "RetentionDialog": "one number, which must show the period in force",
     **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
     "_CohortListDialog": "a search box",
     "GenerateQuestionsDialog": "chooses a material; the question editor autosaves",
@@ -127,7 +129,7 @@ def escape(dialog: Dialog) -> None:
 
 def test_every_dialog_with_input_fields_autosaves() -> None:
     fields = (
-        r"\b(Q(LineEdit|PlainTextEdit|SpinBox|CheckBox)|(line|text)_edit|PeoplePicker|Drop\w+|DueDateEdit)\("
+        r"\b(Q(LineEdit|PlainTextEdit|CheckBox)|SpinBox|(line|text)_edit|PeoplePicker|Drop\w+|DueDateEdit)\("
     )
     sources = {
         node.name: (ast.unparse(node), ast.unparse(node.bases[0]))

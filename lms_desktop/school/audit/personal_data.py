@@ -1,0 +1,158 @@
+"""Queries for everything that the ledger holds about one student, for their archive."""
+
+from typing import Final, NamedTuple
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, join_item
+from lms_desktop.school.paper.placements import PageState
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.schema import Database
+
+
+class PersonalItemRow(EncryptedRow):
+    """An encrypted item about a student.
+
+    Attributes:
+        slot: None unless it is a version of a declared record.
+        thread: For a message, the log index at which its thread began. Otherwise 0.
+    """
+
+    item: int
+    type: str
+    slot: int | None
+    thread: int
+    position: int
+    author_name: str
+
+
+@query
+def list_personal_items(db: Database, student: int, course: int) -> list[PersonalItemRow]:
+    """Return the items of every type that are neither erased nor discarded, by thread and in log order."""
+    sql = f"""
+        SELECT i.*, {ITEM_COLUMNS}, d.slot, coalesce(t.position, 0) AS thread,
+            coalesce(p.name, '') AS author_name
+        FROM school_items i {join_item("i.item")}
+        LEFT JOIN school_records d ON d.item = i.item
+        LEFT JOIN school_posts m ON m.post = i.item
+        LEFT JOIN school_threads t ON t.question = coalesce(m.question, i.item)
+        LEFT JOIN school_people p ON p.person = i.author
+        WHERE i.student = ? AND i.course = ? AND i.staff_wrapped_key <> x'00'
+        ORDER BY thread, i.position"""
+    return fetch_rows(PersonalItemRow, db.execute(sql, (student, course)))
+
+
+class PersonalCourseRow(Row):
+    """A course that holds something about a student."""
+
+    course: int
+
+
+@query
+def list_personal_courses(db: Database, student: int) -> list[PersonalCourseRow]:
+    """Return the courses that a student ever took or sent something to, oldest first."""
+    sql = """
+        SELECT course FROM school_courses WHERE course IN (
+            SELECT course FROM school_enrolments WHERE student = :student
+            UNION SELECT course FROM school_items WHERE student = :student)
+        ORDER BY position"""
+    return fetch_rows(PersonalCourseRow, db.execute(sql, {"student": student}))
+
+
+class PersonalScanRow(Row):
+    """A scanned page that is placed with a student, perhaps by mistake."""
+
+    assignment: int
+    page: int
+
+
+@query
+def list_personal_scans(db: Database, student: int, course: int) -> list[PersonalScanRow]:
+    """Return a student's pages, including the unconfirmed, discarded and replaced ones."""
+    sql = "SELECT * FROM school_page_placements WHERE student = ? AND course = ? AND state <> ?"
+    return fetch_rows(PersonalScanRow, db.execute(sql, (student, course, PageState.DELETED)))
+
+
+class FactSource(NamedTuple):
+    """Reads the unencrypted `table`, aliased ``t``. All but `label` are SQL."""
+
+    table: str
+    label: str
+    joins: str = ""
+    course: str = "a.course"
+    subject: str = "r.title"
+    time: str = "t.timestamp"
+    person: str = "t.student"
+
+
+_TITLE: Final = "JOIN school_revisions r ON r.revision = a.revision"
+_COURSE: Final = f"JOIN school_courses a USING (course) {_TITLE}"
+_ASSIGNMENT: Final = f"JOIN school_assignments a USING (assignment) {_TITLE}"
+FACT_SOURCES: Final = (
+    FactSource("school_people", N_("Account created"), course="0", subject="t.username", person="t.person"),
+    FactSource("school_departures", N_("Deactivated"), course="0", subject="''", person="t.person"),
+    FactSource("school_devices", N_("Device"), course="0", subject="t.label", person="t.person"),
+    FactSource(
+        "school_appearances",
+        N_("Appearance"),
+        course="0",
+        subject="t.scheme || ', ' || t.scale_percent || '%'",
+        time="NULL",
+        person="t.person",
+    ),
+    FactSource(
+        "school_cohort_members",
+        N_("Class"),
+        "JOIN school_cohorts r USING (cohort)",
+        course="0",
+        time="NULL",
+        person="t.person",
+    ),
+    FactSource("school_enrolments", N_("No longer enrolled"), f"{_COURSE} AND NOT t.active"),
+    FactSource(
+        "school_enrolments", N_("Group"), 'JOIN school_groups r USING ("group")', "t.course", time="NULL"
+    ),
+    FactSource("school_absences", N_("Enrolled"), _COURSE, time="t.joined_at"),
+    FactSource("school_absences", N_("No longer enrolled"), f"{_COURSE} AND t.left_at", time="t.left_at"),
+    FactSource("school_reads", N_("Opened"), f"JOIN school_materials a USING (material) {_TITLE}"),
+    FactSource("school_assignments_seen", N_("Opened"), _ASSIGNMENT, time="NULL"),
+    FactSource(
+        "school_announcements_seen",
+        N_("Opened"),
+        f"JOIN school_announcements a USING (announcement) {_TITLE}",
+        person="t.person",
+    ),
+    FactSource(
+        "school_class_answers_seen", N_("Opened"), "JOIN school_class_answers r USING (answer)", "r.course"
+    ),
+    FactSource("school_sittings", N_("Called to an exam"), _ASSIGNMENT, time="NULL"),
+    FactSource("school_attempt_grants", N_("Given another attempt"), _ASSIGNMENT, time="NULL"),
+    FactSource("school_claims", N_("Receipt for a lost submission"), _ASSIGNMENT),
+    FactSource("school_topic_mutes", N_("Muted"), _ASSIGNMENT, time="NULL"),
+    FactSource(
+        "school_topic_reports",
+        N_("Reported a post"),
+        f"JOIN school_topic_posts USING (post) {_ASSIGNMENT}",
+        person="t.reporter",
+    ),
+)
+
+
+class PersonalFactRow(Row):
+    """Something unencrypted about a student. ``label`` is untranslated."""
+
+    label: str
+    subject: str
+    timestamp: int | None
+
+
+@query
+def list_personal_facts(db: Database, student: int, course: int) -> list[PersonalFactRow]:
+    """Return what `FACT_SOURCES` say about a student in a course or, for course 0, in the school."""
+    facts = []
+    for source in FACT_SOURCES:
+        sql = f"""
+            SELECT ? AS label, {source.subject} AS subject, {source.time} AS timestamp
+            FROM {source.table} t {source.joins}
+            WHERE {source.person} = ? AND {source.course} = ? ORDER BY 3, 2"""
+        facts += fetch_rows(PersonalFactRow, db.execute(sql, (source.label, student, course)))
+    return facts
