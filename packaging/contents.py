@@ -148,7 +148,8 @@ def is_wanted(destination: str) -> bool:
         module, _, language = path.stem.partition("_")
         return module in ("qt", "qtbase") and language in languages()
     if path.parent.as_posix() == BABEL_LOCALES and path.suffix == ".dat":
-        return path.stem in languages() | {"root"}  # every locale inherits from root
+        parents = {tag.partition("_")[0] for tag in languages()}
+        return path.stem in languages() | parents | {"root"}  # pt_BR inherits from pt, and pt from root
     return not any(path.match(pattern) for pattern in (*EXCLUDED_QT_FILES, *ONNX_RUNTIME_C_API))
 
 

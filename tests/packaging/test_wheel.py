@@ -77,3 +77,8 @@ def test_the_installed_wheel_runs_a_lesson_and_says_how_to_add_the_tutor(wheel: 
     ]
     subprocess.run(export, cwd=tmp_path, env=variables, check=True)
     assert filecmp.cmp(tmp_path / "site" / "python.bin", site / "python.bin", shallow=False)
+
+
+@pytest.mark.parametrize("tag", ["root", "ar", "pt", "pt_BR"])
+def test_bundle_has_the_locale_data_that_a_language_inherits(tag: str) -> None:
+    assert contents.is_wanted(f"babel/locale-data/{tag}.dat")

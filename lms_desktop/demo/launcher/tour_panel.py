@@ -86,7 +86,7 @@ class TourRow:
         self._text.setMinimumHeight(2 * self._text.fontMetrics().lineSpacing() + 2)
         self.button = button(_(step.action), f"tour.{step.name}", on_click=lambda: on_start(step))
         self.button.setAccessibleDescription(f"{_(step.title)}. {_(step.hint)}")
-        title = label(f"{number}. {_(step.title)}", "strong")
+        title = label(f"{number}. {_(step.title)}", "strong", wrap=True)
         self.layout = hbox(self._mark, vbox(title, self._text, gap=0), self.button, gap=12, stretch=1)
 
     def show_done(self) -> None:

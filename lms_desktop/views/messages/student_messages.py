@@ -15,7 +15,7 @@ from lms_desktop.views.tutor.ask_instructor import AskInstructorDialog
 from lms_desktop.views.widgets.common import EmptyState, button, hbox, label, named, vbox, wrap_layout
 from lms_desktop.views.widgets.tables import Column, Table
 
-INITIAL_WIDTHS = (430, 580)  # list, thread
+INITIAL_WIDTHS = (480, 530)  # list, thread
 MIN_WIDTHS = (260, 400)
 
 

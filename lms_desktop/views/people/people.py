@@ -71,7 +71,8 @@ class PeoplePage(Page):
         self.search = named(QLineEdit(), "people.search", _("Search by name, username or class"))
         self.search.setPlaceholderText(_("Search by name, username or class"))
         self.search.setClearButtonEnabled(True)
-        self.search.setFixedWidth(260)
+        text_width = self.search.fontMetrics().horizontalAdvance(self.search.placeholderText())
+        self.search.setFixedWidth(max(260, text_width + 40))  # with room for the padding
         self.search.textChanged.connect(lambda _: self._filter())
         self._add = button(
             _("&Add person"), "people.add", kind="primary", icon_name="plus", on_click=self._open_add_dialog

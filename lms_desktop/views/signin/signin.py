@@ -146,7 +146,7 @@ class SignInView(QWidget):
             on_click=lambda: self.set_invitation_mode(True),
         )
         self.invitation_code = named(QLineEdit(), "signin.invitation_code", _("Invitation code"))
-        self.invitation_code.setPlaceholderText(_("Seven words separated by spaces, or digits"))
+        self.invitation_code.setPlaceholderText(_("Words separated by spaces, or digits"))
         self.continue_button = button(
             _("&Continue"), "signin.continue", kind="primary", on_click=self._submit_invitation
         )
