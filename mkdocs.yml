@@ -30,6 +30,7 @@ nav:
       - guides/paper-commands.md
       - guides/administrator.md
       - guides/data-protection.md
+      - guides/scripting.md
       - guides/home-access.md
       - guides/install-debian.md
       - guides/install-windows.md

@@ -8,8 +8,9 @@
     lms-desktop admin restart-school [--data DIR]               recover from a permanent loss of quorum
     lms-desktop admin rebuild [--data DIR]                      download the ledger again from peers
 
-Exits with 0 on success, 1 on failure (the last line gives the reason) and 2 on a usage error. `--lines`
-switches to the JSON Lines output that `node/backup/job.py` reads.
+Exits with 0 on success, 1 on failure (the last line gives the reason) and 2 on a usage error. `backup` also
+has the `--json`, `--dry-run` and exit statuses of `reporting.py`. `--lines` switches to the JSON Lines output
+that `node/backup/job.py` reads.
 """
 
 import argparse
@@ -31,7 +32,8 @@ from lms_desktop.backup import folder as folders
 from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupCounts
-from lms_desktop.backup.writer import write_backup
+from lms_desktop.backup.writer import WrittenBackup, write_backup
+from lms_desktop.cli.reporting import CommandReport, add_report_options, parse_arguments, run_and_report
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
 from lms_desktop.client.machines.restore import RestoreResult, restore_school, summarize_contents
@@ -52,6 +54,7 @@ from lms_desktop.protocol.latest_values import REPAIR_WAIT_S, RepairValues
 from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
 from lms_desktop.protocol.peers import BackupRecord
 from lms_desktop.protocol.startup import read_startup_status
+from lms_desktop.system.filesystem import is_writable
 from lms_desktop.system.limited_process import lower_priority
 from lms_desktop.system.subprocesses import (
     drop_privileges,
@@ -75,6 +78,8 @@ def main(arguments: Sequence[str]) -> int:
         set_language_from_environment()
     options = _parse_arguments(arguments)
     _run_in_background(options.lines)
+    if options.run is _backup and not options.lines:
+        return run_and_report(lambda: _report_backup(options), options)
     progress = _json_progress if options.lines else _terminal_progress
     try:
         require_volume_of(options.data)
@@ -124,9 +129,10 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     backup = add_subcommand("backup", _backup, _("Back up the school to a folder and verify the backup."))
     backup.add_argument(
         "--keep",
-        type=int,
+        type=_parse_keep,
         help=_("number of backups to keep (default: as set on the Backups page; all for any other folder)"),
     )
+    add_report_options(backup, has_dry_run=True)
     add_subcommand("list", _list, _("List the backups in a folder."))
     check = add_subcommand("check", _check, _("Verify the integrity of a backup."))
     restore = add_subcommand(
@@ -156,11 +162,13 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
         _("Download the school's data again from other computers, keeping a copy of the old data."),
         folder=False,
     )
-    options = parser.parse_args(arguments)
-    keep = getattr(options, "keep", None)
-    if keep is not None and keep < 1:
-        parser.error(_("--keep must be at least 1"))
-    return options
+    return parse_arguments(parser, arguments)
+
+
+def _parse_keep(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(_("--keep must be at least 1"))
+    return int(text)
 
 
 def _switch_to_node_user(options: argparse.Namespace) -> None:
@@ -186,7 +194,51 @@ def _switch_to_node_user(options: argparse.Namespace) -> None:
 
 
 def _backup(options: argparse.Namespace, progress: ProgressCallback) -> CompletedBackup:
+    backup = _write_backup(options, progress)
+    return CompletedBackup(
+        backup.header.created, backup.path.name, summarize_contents(backup.header), backup.new_bytes
+    )
 
+
+def _report_backup(options: argparse.Namespace) -> CommandReport:
+    require_volume_of(options.data)
+    _switch_to_node_user(options)
+    if options.dry_run:
+        return _preview_backup(options)
+    try:
+        backup = _write_backup(options, (lambda done, total: None) if options.json else _terminal_progress)
+    except BaseException:
+        print(file=sys.stderr)  # End the progress line.
+        raise
+    header = backup.header
+    text = _("\n{path}\nBackup verified. It contains {contents}.").format(
+        path=backup.path, contents=describe_contents(header.counts, header.index)
+    )
+    size = _("New data: {new_bytes} bytes.").format(new_bytes=format_integer(backup.new_bytes))
+    result = {
+        "file": str(backup.path),
+        "new_bytes": backup.new_bytes,
+        "contents": msgspec.structs.asdict(header.counts),
+    }
+    return CommandReport(result, [*text.splitlines(), size])
+
+
+def _preview_backup(options: argparse.Namespace) -> CommandReport:
+    require_current(options.data)
+    if not (options.folder.is_dir() and is_writable(options.folder)):
+        raise BackupFolderUnavailableError(
+            _("The backup folder is missing or read-only."),
+            location=str(options.folder.absolute()),
+            hint=_("Connect the drive or share, or choose another folder."),
+        )
+    with contextlib.closing(LedgerSource(options.data, time.time_ns() // 1_000_000)) as source:
+        counts = msgspec.structs.replace(source.header.counts, missing=source.missing)
+        contents = describe_contents(counts, source.header.index)
+    result = {"file": None, "new_bytes": None, "contents": msgspec.structs.asdict(counts)}
+    return CommandReport(result, [_("The backup would contain {contents}.").format(contents=contents)])
+
+
+def _write_backup(options: argparse.Namespace, progress: ProgressCallback) -> WrittenBackup:
     require_current(options.data)
     os.umask(BACKUP_UMASK)
     data_dir = options.data
@@ -200,16 +252,7 @@ def _backup(options: argparse.Namespace, progress: ProgressCallback) -> Complete
         last_backup.save(data_dir, BackupRecord(backup.header.created, backup.header.machine))
     finally:
         source.close()
-    if not options.lines:
-        print(
-            _("\n{path}\nBackup verified. It contains {contents}.").format(
-                path=backup.path, contents=describe_contents(backup.header.counts, backup.header.index)
-            )
-        )
-        print(_("New data: {new_bytes} bytes.").format(new_bytes=format_integer(backup.new_bytes)))
-    return CompletedBackup(
-        backup.header.created, backup.path.name, summarize_contents(backup.header), backup.new_bytes
-    )
+    return backup
 
 
 def _repair_values(data_dir: Path) -> int:

@@ -22,7 +22,9 @@ SUBCOMMANDS = {
     "admin": N_("back up, restore or recover the school"),
     "doctor": N_("diagnose problems with this computer or the network"),
     "autograde": N_("test folders of Python submissions, without a school"),
-    "course": N_("check a course export, without a school"),
+    "roster": N_("import people and classes"),
+    "course": N_("list, create or import courses, or check a course export"),
+    "export": N_("export grades or attendance"),
     "paper": N_("print a test and read its scans, without a school"),
     "verify": N_("verify a receipt or grade report offline"),
 }
@@ -101,6 +103,16 @@ def _dispatch(arguments: list[str]) -> int:  # noqa: C901 - one case per subcomm
             from lms_desktop.cli import course
 
             return course.main(rest)
+        case ["roster", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import roster
+
+            return roster.main(rest)
+        case ["export", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import export
+
+            return export.main(rest)
         case ["paper", *rest]:
             set_language_from_environment()
             from lms_desktop.cli import paper

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.errors import SchoolOfflineError
 from lms_desktop.client.link import Event
 from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
 from lms_desktop.i18n import _
@@ -101,9 +101,9 @@ async def wait_for_all(session: Session, writes: Iterable[tuple[str, WriteResult
     return BatchResult(tuple(sent), tuple(rejected), pending_count)
 
 
-def offline_error() -> InvalidInputError:
+def offline_error() -> SchoolOfflineError:
     """Return the error for an action whose steps depend on each other, and so cannot wait in the outbox."""
-    return InvalidInputError(_("The school network is unavailable."), hint=_("Wait a moment and try again."))
+    return SchoolOfflineError(_("The school network is unavailable."), hint=_("Wait a moment and try again."))
 
 
 async def require_online(session: Session) -> None:

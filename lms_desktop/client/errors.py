@@ -60,6 +60,10 @@ class InvalidInputError(ClientError):
     """A form field is invalid. `location` is shown, so it names the field as the user knows it."""
 
 
+class SchoolOfflineError(InvalidInputError):
+    """There is no quorum, and the action cannot wait in the outbox."""
+
+
 @contextmanager
 def as_input_error() -> Iterator[None]:
     """Report a lower layer's validation error as an `InvalidInputError`."""

@@ -31,18 +31,21 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.protocol.tutor import CPU_DEVICE
+from lms_desktop.system.filesystem import write_atomically
 from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.retrieval.reranker import find_reranker
 from tests.e2e.gradebook.test_gradebook import percents
-from tests.e2e.lab import create_classroom, read_single_file, submit_file
+from tests.e2e.lab import ONE_NODE, copy_classroom, create_classroom, read_single_file, submit_file
 from tests.packaging import tutor_sample
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
 from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 from tests.packaging.paper_sample import assert_prints_and_reads
 from tests.packaging.video_sample import assert_plays_video
+from tests.support.course_exports import canvas_course, pack
 from tests.support.polling import eventually
 from tests.support.programs import EXPECTED_REPORT, write_class
+from tests.support.templates import Templates
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.scripted_gguf import write_scripted_gguf
 from tests.upgrade.lab import TOTAL, grade_late_work, wait_for_new_rules, wait_until_in_step
@@ -129,6 +132,25 @@ def test_doctor_runs_without_a_node(bundle: Path, tmp_path: Path) -> None:
     assert status in (0, 1)
     assert output
     assert "Traceback" not in output
+
+
+@pytest.mark.real_kdf
+def test_routine_work_can_be_scripted(bundle: Path, templates: Templates, tmp_path: Path) -> None:
+    (tmp_path / "roster.csv").write_text("name,role,class\nZoë Quist,student,7A\n", "utf-8")
+    pack(tmp_path / "course.imscc", canvas_course())
+    with copy_classroom(templates, ONE_NODE) as room:
+        username = room.admin.person.username
+        write_atomically(tmp_path / "admin", f"{username}\n{room.passphrase(username)}".encode())
+        for line in (
+            "roster import roster.csv --invitations codes --credentials admin",
+            "course create BIO Biology --class 7A --credentials admin",
+            "course import BIO course.imscc --credentials admin",
+            "export grades BIO grades.xlsx --credentials admin",
+            "export attendance BIO attendance.csv --credentials admin",
+            "admin backup . --json",
+        ):
+            status, output = run(bundle, tmp_path, *line.split(), "--data", str(room.school.nodes[0].data))
+            assert status == 0, output
 
 
 def test_gateway_waits_for_its_node_and_stops_on_sigterm(bundle: Path, tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from lms_desktop.assessment.grading_scheme import MAX_CATEGORIES, GradingScheme, LatePolicy
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import QuizPlan, RandomDraw, in_category
+from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.client.batch import wait_until_settled
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.dates import shift_dates
@@ -62,11 +63,14 @@ from lms_desktop.text.markdown import IMAGE_URL, escape_markdown
 from lms_desktop.wire import encode
 
 _DAY_MS: Final = 86_400_000
+_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="licence")
 _ITEM_ERRORS: Final = (InvalidFileError, InvalidInputError, CommandRejectedError)
 
 
 class ImportInterruptedError(ClientError):
     """The school cannot take more writes for now. Importing again continues."""
+
+    code = "no_quorum"
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +87,16 @@ class ImportExportReport:
 
     rows: tuple[ImportRow, ...]
     notes: tuple[str, ...]
+
+
+async def require_lesson_support(session: Session) -> None:
+    """Raise `InvalidInputError` unless the school's rules version can store OATutor's lessons."""
+    await session.refresh_settings()
+    if not session.supports(_LICENSED_QUESTION):
+        raise InvalidInputError(
+            _("This school cannot store the hints and licences of OATutor's problems yet."),
+            hint=_("Ask an administrator to update all computers."),
+        )
 
 
 class CourseImport:

@@ -1,7 +1,7 @@
 """Manage user accounts, invitations and school settings."""
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -74,6 +74,9 @@ class InvitationResult:
     failure: str = ""
 
 
+InvitationSaver = Callable[[Sequence[PrintableInvitation]], Awaitable[None]]
+
+
 async def list_accounts(session: Session) -> list[AccountRow]:
     """Return every account in the school, sorted by name."""
     return await session.query(school_people.list_accounts)
@@ -103,6 +106,7 @@ async def add_people(
     people: Sequence[NewPerson],
     on_progress: Callable[[int], None],
     should_stop: Callable[[], bool],
+    before_inviting: InvitationSaver | None = None,
 ) -> InvitationResult:
     """Create accounts in bulk, rejecting usernames that are taken.
 
@@ -111,6 +115,8 @@ async def add_people(
     Args:
         on_progress: Called with the number of people processed so far.
         should_stop: Polled between batches.
+        before_inviting: Receives the codes before any account exists, so that a crash cannot lose them.
+            If it raises, nobody is added.
     """
     taken = {row.username for row in await list_accounts(session)}
     prepared = await asyncio.to_thread(lambda: [_prepare_new_account(session, person) for person in people])
@@ -118,6 +124,8 @@ async def add_people(
     conflicts = tuple(
         (invitation, _(USERNAME_TAKEN)) for invitation, _command in prepared if invitation.username in taken
     )
+    if before_inviting is not None:
+        await before_inviting([invitation for invitation, _command in new])
     result = await _send_invitations(
         session, new, lambda committed: on_progress(len(conflicts) + committed), should_stop
     )

@@ -8,13 +8,16 @@ from typing import Final
 from PySide6.QtCore import QDate
 from PySide6.QtWidgets import QCheckBox, QProgressBar, QWidget
 
-from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
-from lms_desktop.assessment.types.text_only import TextOnly
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.import_export.exporter import export_course
-from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
+from lms_desktop.client.import_export.importer import (
+    CourseImport,
+    ImportExportReport,
+    ImportOptions,
+    require_lesson_support,
+)
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.submissions.temp_files import create_temp_folder
 from lms_desktop.i18n import N_, _, format_integer
@@ -29,7 +32,6 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.import_preview import ImportPreview
 
-_LICENSED_QUESTION: Final = QuizItem("", TextOnly(), attribution="licence")
 _PROMPTS: Final = {
     ChoiceKind.LESSONS: N_("Choose lessons of OATutor. Each becomes a draft of a practice quiz."),
     ChoiceKind.CHAPTERS: N_("Choose chapters. To add others later, import the same book again."),
@@ -185,19 +187,11 @@ class CourseImportDialog(_CourseFileDialog):
         self.show_report(describe(), report)
         self.preview.table.setFocus()
 
-    async def _require_lesson_support(self) -> None:
-        await self.session.refresh_settings()
-        if not self.session.supports(_LICENSED_QUESTION):
-            raise InvalidInputError(
-                _("This school cannot store the hints and licences of OATutor's problems yet."),
-                hint=_("Ask an administrator to update all computers."),
-            )
-
     async def _choose(self, choices: ImportChoices) -> list[int]:
         are_lessons = choices.kind is ChoiceKind.LESSONS
         if are_lessons:
             self.set_title(_("Import lessons"))
-            await self._require_lesson_support()
+            await require_lesson_support(self.session)
         reading = _("Checking answers, formulas and licences ...") if are_lessons else self.status.text()
         self._choice_kind = choices.kind
         self._choice = asyncio.get_running_loop().create_future()

@@ -92,6 +92,7 @@ async def import_roster(
     archive: Collection[int] = (),
     on_progress: Callable[[int, int], None] = lambda done, total: None,
     should_stop: Callable[[], bool] = lambda: False,
+    before_inviting: people.InvitationSaver | None = None,
 ) -> RosterResult:
     """Apply a plan. Once it has begun, errors are returned, so that no invitation code is lost.
 
@@ -100,6 +101,7 @@ async def import_roster(
         archive: Courses to archive first, so that they keep their students.
         on_progress: Called with the numbers of finished and known changes.
         should_stop: Polled between changes.
+        before_inviting: See `add_people`.
 
     Raises:
         InvalidInputError: A role has yet to be chosen.
@@ -117,6 +119,7 @@ async def import_roster(
             people=[newcomer.person for newcomer in plan.new],
             on_progress=lambda done: on_progress(done, added),
             should_stop=should_stop,
+            before_inviting=before_inviting,
         )
     )
     if result.invited.pending or result.invited.unsent:

@@ -1,0 +1,87 @@
+"""`lms-desktop export`: writes a course's grades or attendance to a file, as one of its instructors."""
+
+import argparse
+import os
+from collections.abc import Sequence
+from datetime import date
+from pathlib import Path
+
+from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments
+from lms_desktop.cli.signed_in import add_command, find_taught_course, run_signed_in
+from lms_desktop.client.attendance.export import export_attendance
+from lms_desktop.client.attendance.register import load_register
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.attendance.attendance import LessonChange
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run an export, and return 0 or an `ExitStatus`."""
+    parser = argparse.ArgumentParser(prog="lms-desktop export")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    grades = add_command(commands, "grades", _("export a course's gradebook"), _export_grades)
+    attendance = add_command(
+        commands, "attendance", _("export a course's attendance as CSV"), _export_attendance
+    )
+    for command in (grades, attendance):
+        command.add_argument("course", metavar="COURSE", help=_("the course's code or ID"))
+        command.add_argument("file", type=_file_path, metavar="FILE", help=_("the file to write or replace"))
+    grades.add_argument(
+        "--format",
+        choices=[layout.value for layout in GradebookFormat],
+        help=_("default: xlsx for an .xlsx file, otherwise csv"),
+    )
+    grades.add_argument("--count-drafts", action="store_true", help=_("count unreleased grades in totals"))
+    grades.add_argument(
+        "--former", action="store_true", help=_("also list students who have left the course")
+    )
+    attendance.add_argument("--first-day", type=date.fromisoformat, default=date.min, metavar="YYYY-MM-DD")
+    attendance.add_argument("--last-day", type=date.fromisoformat, default=date.max, metavar="YYYY-MM-DD")
+    return run_signed_in(parse_arguments(parser, arguments))
+
+
+def _file_path(text: str) -> Path:
+    """Refuse folders, and devices such as /dev/stdout, which an atomic write would replace."""
+    path = Path(text)
+    if os.path.islink(path) or (os.path.exists(path) and not path.is_file()):  # noqa: PTH110, PTH114 - never raise
+        raise argparse.ArgumentTypeError(_("Name a file, not a folder, a link or a device."))
+    return path
+
+
+async def _export_grades(session: Session, options: argparse.Namespace) -> CommandReport:
+    course = await find_taught_course(session, options.course)
+    book = await load_gradebook(
+        session, course=course.course, include_drafts=options.count_drafts, former=options.former
+    )
+    default = GradebookFormat.XLSX if options.file.suffix.lower() == ".xlsx" else GradebookFormat.CSV
+    path = await export_gradebook(book, options.file, GradebookFormat(options.format or default))
+    unreadable = [
+        line.username
+        for line in book.lines
+        if line.unreadable or any(cell.latest.unreadable for cell in line.cells)
+    ]
+    error = None
+    if unreadable:
+        error = ExitError(
+            ExitStatus.INCOMPLETE,
+            _("The file was written, but some grades cannot be opened."),
+            hint=_("Wait until a colleague's app has restored your access, or enter and release them again."),
+        )
+    result = {"file": str(path), "students": len(book.lines), "unreadable": unreadable}
+    return CommandReport(result, [_("Exported {name}").format(name=path)], error)
+
+
+async def _export_attendance(session: Session, options: argparse.Namespace) -> CommandReport:
+    if options.first_day > options.last_day:
+        raise InvalidInputError(_("--first-day must not be after --last-day."))
+    course = await find_taught_course(session, options.course)
+    await session.require_supported(LessonChange)
+    register = await load_register(
+        session, course=course.course, first=options.first_day, last=options.last_day
+    )
+    path = await export_attendance(register, options.file)
+    result = {"file": str(path), "students": len(register.student_totals()), "lessons": len(register.lessons)}
+    return CommandReport(result, [_("Exported {name}").format(name=path)])

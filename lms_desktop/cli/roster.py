@@ -1,0 +1,263 @@
+"""`lms-desktop roster import`: brings accounts and classes into line with a roster."""
+
+import argparse
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from lms_desktop.cli.reporting import CommandReport, ExitError, ExitStatus, parse_arguments, show_progress
+from lms_desktop.cli.signed_in import add_command, run_signed_in
+from lms_desktop.client.batch import settle_outbox
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
+from lms_desktop.client.files.csv_export import save_csv
+from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.people.people import save_invitations
+from lms_desktop.client.people.roster import importer
+from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
+from lms_desktop.client.people.roster.comparison import AccountChange, RosterOptions, RosterPlan
+from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import _
+from lms_desktop.system import filesystem
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Import a roster, and return 0 or an `ExitStatus`."""
+    parser = argparse.ArgumentParser(prog="lms-desktop roster")
+    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    command = add_command(commands, "import", _("import people and classes"), _import, has_dry_run=True)
+    command.add_argument("file", type=Path, metavar="FILE", help=_("a CSV, .xlsx or OneRoster file"))
+    command.add_argument(
+        "--invitations", type=Path, metavar="FOLDER", help=_("where to save the invitations of new people")
+    )
+    command.add_argument(
+        "--role",
+        choices=("student", "instructor"),
+        help=_("the role of new people who have none in the file"),
+    )
+    command.add_argument(
+        "--class", dest="extra_class", default="", metavar="NAME", help=_("add everyone to this class")
+    )
+    command.add_argument(
+        "--sheet", "--encoding", metavar="NAME", help=_("the sheet or encoding to read, if there is a choice")
+    )
+    command.add_argument(
+        "--column",
+        type=_parse_column,
+        action="append",
+        default=[],
+        metavar="HEADING=FIELD",
+        help=_("what a column holds: {fields}, or nothing to ignore it; can be repeated").format(
+            fields=", ".join(RosterField)
+        ),
+    )
+    command.add_argument(
+        "--remove-leavers",
+        type=int,
+        metavar="MAX",
+        help=_("remove the people who have left, but stop if there are more than MAX"),
+    )
+    return run_signed_in(parse_arguments(parser, arguments))
+
+
+def _parse_column(text: str) -> tuple[str, str]:
+    heading, _equals, field = text.rpartition("=")
+    if not heading or field not in ("", *RosterField):
+        raise argparse.ArgumentTypeError(_("Write HEADING=FIELD. --help lists the fields."))
+    return heading.casefold(), field
+
+
+class _InvitationFiles:
+    """The invitations of one run, as CSV and PDF. They never replace those of another run."""
+
+    def __init__(self, session: Session, plan: RosterPlan, folder: Path | None) -> None:
+        self._session = session
+        self._folder = folder
+        self._name = f"invitations-{datetime.now(UTC):%Y%m%d-%H%M%S-%f}"
+        self._classes = {new.person.username: new.classes for new in plan.new}
+        self.paths: list[Path] = []
+
+    async def save_before_sending(self, invitations: Sequence[PrintableInvitation]) -> None:
+        """Write both files or neither: after a failure, their codes will never be valid."""
+        try:
+            await self.save(invitations)
+        except BaseException:
+            self._remove()
+            raise
+
+    async def save(self, invitations: Sequence[PrintableInvitation]) -> None:
+        """Write or replace the files, sorted by class. Without invitations, there are no files."""
+        if not invitations:
+            self._remove()
+            return
+        if self._folder is None:
+            raise ExitError(
+                ExitStatus.USAGE, _("The roster has new people. Use --invitations to save their codes.")
+            )
+        labelled = [replace(each, classes=self._classes[each.username]) for each in invitations]
+        labelled.sort(key=lambda each: each.classes[:1])
+        rows = [(each.username, each.name, ", ".join(each.classes), each.code) for each in labelled]
+        table = await save_csv(
+            self._folder / f"{self._name}.csv", ("username", "name", "classes", "code"), rows
+        )
+        printout = table.with_suffix(".pdf")
+        self.paths = [table, printout]
+        await save_invitations(self._session, invitations=tuple(labelled), destination=printout, per_page=3)
+
+    def _remove(self) -> None:
+        while self.paths:
+            filesystem.remove(self.paths.pop(), missing_ok=True)
+
+
+async def _import(session: Session, options: argparse.Namespace) -> CommandReport:
+    if session.person.role is not Role.ADMINISTRATOR:
+        raise ExitError(ExitStatus.NOT_ALLOWED, _("Run this command with an administrator's credentials."))
+    plan = await _preview(session, options)
+    problems = _row_problems(plan)
+    leavers = _confirm_leavers(plan, options.remove_leavers, problems)
+    ended = await importer.preview_roster_departures(session, plan, leavers)
+    files = _InvitationFiles(session, plan, options.invitations)
+    error: Exception | None = None
+    if not options.dry_run:
+        outcome = await importer.import_roster(
+            session,
+            plan,
+            confirmed_leavers=leavers,
+            on_progress=show_progress,
+            before_inviting=files.save_before_sending,
+        )
+        problems += _write_problems(outcome)
+        try:
+            if len(outcome.invited.invitations) < len(plan.new):
+                await files.save(outcome.invited.invitations)
+            await settle_outbox(session)
+        except ClientError as failure:
+            error = failure
+    if problems and error is None:
+        error = ExitError(
+            ExitStatus.INCOMPLETE,
+            _("Part of the roster cannot be imported."),
+            hint=_("Correct the problems that are listed, then run the same command again."),
+        )
+    result = {
+        "new": [new.person.username for new in plan.new],
+        "changed": [_change_as_json(change) for change in plan.changed],
+        "unchanged": len(plan.unchanged),
+        "inactive": sum(not entry.active for entry in plan.skipped),
+        "leavers": [leaver.account.username for leaver in plan.departed],
+        "removes_leavers": bool(leavers),
+        "ended_enrolments": len(ended),
+        "problems": problems,
+        "invitations": [str(path) for path in files.paths],
+    }
+    lines = _describe(plan, bool(leavers), len(ended))
+    lines += [_("Invitations: {path}").format(path=path) for path in files.paths]
+    return CommandReport(result, lines + problems, error)
+
+
+async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
+    tables = await importer.open_roster(options.file, session.school_locale.script)
+    table = _choose_table(tables, options.sheet)
+    columns = dict(options.column)
+    unknown = columns.keys() - {heading.casefold() for heading in table.headings}
+    if unknown:
+        raise InvalidFileError(_("The roster has no column with this heading."), location=min(unknown))
+    role = Role[options.role.upper()] if options.role else None
+    mapping = suggest_mapping(table.headings, columns)
+    plan = await importer.preview_table(session, table, RosterOptions(role, mapping, options.extra_class))
+    if plan.needs_role:
+        raise InvalidInputError(_("Some new people have no role in the file. Choose one with --role."))
+    return plan
+
+
+def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTable:
+    if len(tables) == 1 and title is None:
+        return tables[0]
+    for table in tables:
+        if table.title == title:
+            return table
+    if tables[0].is_encoding_uncertain:
+        message = _(
+            "The roster is not Unicode. Save it as “CSV UTF-8”, or use --encoding with one of: {names}."
+        )
+    else:
+        message = _("Use --sheet with one of: {names}.")
+    raise InvalidFileError(message.format(names=", ".join(f'"{table.title}"' for table in tables)))
+
+
+def _confirm_leavers(plan: RosterPlan, limit: int | None, problems: Sequence[str]) -> set[int]:
+    """Return whom to remove. A truncated or damaged file makes people look as if they had left."""
+    if limit is None or problems:
+        return set()
+    if len(plan.departed) > limit:
+        raise InvalidFileError(
+            _(
+                "Nothing was imported, because the number of leavers is {count} and the limit is {limit}."
+            ).format(count=len(plan.departed), limit=limit),
+            hint=_("Check that the roster is complete, then raise --remove-leavers."),
+        )
+    return {leaver.account.person for leaver in plan.departed}
+
+
+def _row_problems(plan: RosterPlan) -> list[str]:
+    invalid = _("Line {line} is skipped: {problem}.")
+    uncertain = _(
+        "Line {line} is skipped: {name} may be the user {username}. Import the file in the app to decide."
+    )
+    problems = [
+        invalid.format(line=entry.line, problem=entry.problem) for entry in plan.skipped if entry.active
+    ]
+    for match in plan.unconfirmed:
+        problems.append(
+            uncertain.format(line=match.entry.line, name=match.entry.name, username=match.account.username)
+        )
+    return problems
+
+
+def _write_problems(outcome: importer.RosterResult) -> list[str]:
+    problems = [f"{invitation.name}: {reason}" for invitation, reason in outcome.invited.rejected]
+    problems += outcome.problems
+    if outcome.invited.failure:
+        problems.append(outcome.invited.failure)
+    if not outcome.is_complete:
+        problems.append(_("Interrupted. Run the same command again to finish."))
+    return problems
+
+
+def _change_as_json(change: AccountChange) -> dict[str, object]:
+    identity = change.rename or change.account
+    return {
+        "old_username": change.account.username,
+        "username": identity.username,
+        "name": identity.name,
+        "role": (change.role or change.account.role).name.lower(),
+        "reactivated": not change.account.active,
+        "joins": change.joins,
+        "leaves": change.leaves,
+    }
+
+
+def _describe(plan: RosterPlan, removes_leavers: bool, ended_enrolments: int) -> list[str]:
+    lines = [f"+ {new.person.name} ({new.person.username})" for new in plan.new]
+    lines += [f"~ {change.account.name} ({change.account.username})" for change in plan.changed]
+    lines += [f"- {leaver.account.name} ({leaver.account.username})" for leaver in plan.departed]
+    summary = _(
+        "New: {new}. Changed: {changed}. Unchanged: {unchanged}. Leavers: {leavers}. Skipped: {skipped}."
+    )
+    lines.append(
+        summary.format(
+            new=len(plan.new),
+            changed=len(plan.changed),
+            unchanged=len(plan.unchanged),
+            leavers=len(plan.departed),
+            skipped=len(plan.skipped) + len(plan.unconfirmed),
+        )
+    )
+    if ended_enrolments:
+        lines.append(_("Course enrolments that end: {count}.").format(count=ended_enrolments))
+    if plan.departed and not removes_leavers:
+        lines.append(
+            _("Leavers are kept. Removing them needs --remove-leavers and a roster without problems.")
+        )
+    return lines

@@ -1,0 +1,335 @@
+"""The commands for routine work, against real nodes."""
+
+import asyncio
+import csv
+import errno
+import json
+import os
+import subprocess
+import sys
+from datetime import date
+from pathlib import Path
+from typing import IO, Any
+
+import pytest
+
+from lms_desktop.cli.main import main
+from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.grading import grades
+from lms_desktop.client.people import people
+from lms_desktop.client.session import Session
+from lms_desktop.client.signin import open_invitation
+from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.system import filesystem
+from tests.e2e.conftest import classroom as classroom
+from tests.e2e.conftest import lab as lab
+from tests.e2e.lab import COURSE, Classroom
+from tests.support.attendance import mark_lesson
+from tests.support.course_exports import canvas_course, pack
+from tests.support.polling import eventually
+
+pytestmark = pytest.mark.integration
+
+HEADER = "username,name,role,class\n"
+ROSTER = HEADER + "zoe,Zoë Quist,student,7A\nlayla,ليلى حسن,student,7A\nravi,रवि शर्मा,student,7A\n"
+IMPORT = "roster import roster.csv --invitations codes"
+LAUNCHER = """
+import sys
+from lms_desktop.cli.main import main
+from tests.support import fast_kdf
+fast_kdf.use_kdf(fast_kdf.derive_quickly)
+"""
+KILLED_AFTER_ONE_WRITE = """
+import os
+from lms_desktop.client.people import people
+from lms_desktop.client.session import Session
+enqueue = Session.enqueue
+async def enqueue_and_die(*arguments):
+    await enqueue(*arguments)
+    os._exit(77)
+Session.enqueue = enqueue_and_die
+people.MAX_CONCURRENT_REQUESTS = 1
+main(sys.argv[1:])
+"""
+WITHOUT_QT = """
+for line in sys.argv[1:]:
+    assert main(line.split()) == 0, line
+assert not [name for name in sys.modules if name.startswith(("PySide6", "shiboken6", "qasync"))]
+"""
+
+
+class Shell:
+    """Runs command lines in a folder that has a roster, and the credentials of each role."""
+
+    def __init__(self, room: Classroom, capsys: pytest.CaptureFixture[str]) -> None:
+        self.room = room
+        self._capsys = capsys
+        Path("roster.csv").write_text(ROSTER, "utf-8")
+        self.save_credentials("admin", room.admin)
+        self.save_credentials("instructor", room.instructor)
+        self.save_credentials("student", room.students[0])
+
+    def save_credentials(self, name: str, session: Session) -> None:
+        username = session.person.username
+        filesystem.write_atomically(Path(name), f"{username}\n{self.room.passphrase(username)}\n".encode())
+
+    def run(self, line: str, *more: str, user: str = "admin", status: int = 0) -> Any:
+        """Return the JSON result, or the whole document of a failure."""
+        credentials = ["--credentials", user] if user else []
+        actual = main([*line.split(), *more, *credentials, "--json"])
+        output = self._capsys.readouterr()
+        assert actual == status, output
+        document = json.loads(output.out)
+        assert document["ok"] == (status == 0)
+        assert bool(output.err) == bool(status)
+        return document if status else document["result"]
+
+    def run_without_writes(self, line: str, **options: Any) -> Any:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(Session, "sign", lambda *arguments: pytest.fail("it wrote to the school"))
+            return self.run(line, **options)
+
+    def pupils(self) -> list[str]:
+        accounts = asyncio.run(people.list_accounts(self.room.admin))
+        return sorted(row.username for row in accounts if row.active and f"\n{row.username}," in ROSTER)
+
+    def assert_newest_codes_work(self) -> None:
+        rows = [row for path in sorted(Path("codes").glob("*.csv")) for row in read_csv(path)]
+        codes = {row["username"]: row["code"] for row in rows}
+        assert sorted(codes) == self.pupils() == ["layla", "ravi", "zoe"]
+        for username, code in codes.items():
+            invited = asyncio.run(open_invitation(self.room.admin.link, code=code, user_data=Path("user")))
+            assert invited.username == username
+
+
+@pytest.fixture
+def shell(
+    request: pytest.FixtureRequest,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> Shell:
+    room: Classroom = request.getfixturevalue(getattr(request, "param", "classroom"))
+    monkeypatch.setenv("LMS_DESKTOP_DATA", str(room.school.nodes[0].data))
+    monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path / "user"))
+    monkeypatch.setenv("LANGUAGE", "en")
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]), prepend=os.pathsep)
+    monkeypatch.chdir(tmp_path)
+    return Shell(room, capsys)
+
+
+def read_csv(path: Path) -> list[dict[str, str]]:
+    return list(csv.DictReader(path.read_text("utf-8-sig").splitlines()))
+
+
+def run_python(script: str, *arguments: str, stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
+    command = [sys.executable, "-c", LAUNCHER + script, *arguments]
+    return subprocess.run(command, input=stdin, capture_output=True, timeout=300)
+
+
+def disk_full(_file: IO[bytes]) -> None:
+    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+
+async def release_grade(room: Classroom) -> None:
+    row = (await grades.load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
+    await grades.save_grade_draft(
+        room.instructor, assignment=room.assignment, row=row, points=1500, feedback=""
+    )
+    preview = await grades.preview_release(room.instructor, assignment=room.assignment)
+    await grades.release_grades(room.instructor, preview=preview)
+
+
+def test_a_roster_is_previewed_then_imported_once(shell: Shell) -> None:
+    assert shell.run_without_writes(f"{IMPORT} --dry-run")["new"] == ["zoe", "layla", "ravi"]
+    assert not Path("codes").exists()
+    saved = [Path(name) for name in shell.run(IMPORT)["invitations"]]
+    assert not any(map(filesystem.is_exposed, saved))
+    assert shell.run_without_writes(IMPORT)["unchanged"] == 3
+    assert sorted(Path("codes").iterdir()) == saved
+    shell.assert_newest_codes_work()
+
+
+def test_nobody_is_added_unless_their_code_is_saved(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
+    shell.run_without_writes("roster import roster.csv", status=2)
+    with monkeypatch.context() as patch:
+        patch.setattr(filesystem, "fsync", disk_full)
+        shell.run_without_writes(IMPORT, status=8)
+    assert not list(Path("codes").iterdir())
+
+
+def test_a_killed_import_loses_no_code_and_is_finished_by_the_next(shell: Shell) -> None:
+    as_powershell_writes = Path("admin").read_text("utf-8").replace("\n", "\r\n").encode("utf-16")
+    killed = run_python(
+        KILLED_AFTER_ONE_WRITE, *IMPORT.split(), "--credentials", "-", stdin=as_powershell_writes
+    )
+    assert killed.returncode == 77, killed.stderr
+    result = shell.run(IMPORT)
+    assert result["new"] == ["layla", "ravi"]
+    assert result["changed"][0]["joins"] == ["7A"]
+    shell.assert_newest_codes_work()
+
+
+def test_leavers_go_only_on_request_within_a_limit_and_with_a_clean_roster(shell: Shell) -> None:
+    shell.run(IMPORT)
+    shorter = HEADER + "zoe,Zoë Quist,student,7A\n"
+    Path("roster.csv").write_text(shorter + "x,X,wizard,7A\n", "utf-8")
+    shell.run_without_writes(f"{IMPORT} --remove-leavers 2", status=9)
+    Path("roster.csv").write_text(shorter, "utf-8")
+    assert sorted(shell.run_without_writes(IMPORT)["leavers"]) == ["layla", "ravi"]
+    shell.run_without_writes(f"{IMPORT} --remove-leavers 1", status=3)
+    shell.run(f"{IMPORT} --remove-leavers 2")
+    assert shell.pupils() == ["zoe"]
+    shell.run_without_writes(f"{IMPORT} --remove-leavers 2")
+
+
+def test_a_malformed_roster_is_reported_and_nothing_is_guessed(shell: Shell) -> None:
+    for content, advice in (
+        (b"", "empty"),
+        (b"PK\x03\x04 cut short", "damaged"),
+        (b"a,b\n1,2\n", "name column"),
+        (b"name\nZoe Quist\n", "--role"),
+        (b"who,login\nZo\xeb Quist,zoe\n", "--encoding"),
+    ):
+        Path("roster.csv").write_bytes(content)
+        assert advice in shell.run_without_writes(IMPORT, status=3)["error"]["message"]
+    shell.run(f"{IMPORT} --role student --column Who=name --encoding", "Western (Windows)")
+    Path("roster.csv").write_text(ROSTER.replace("حسن,student", "حسن,wizard"), "utf-8")
+    (problem,) = shell.run(IMPORT, status=9)["result"]["problems"]
+    assert problem.startswith("Line 3")
+    Path("roster.csv").write_text(ROSTER, "utf-8")
+    assert shell.run(IMPORT)["new"] == ["layla"]
+    shell.assert_newest_codes_work()
+
+
+def test_bad_credentials_are_refused_and_never_printed(shell: Shell) -> None:
+    username, passphrase = Path("admin").read_text("utf-8").splitlines()
+    other = shell.room.passphrase(shell.room.instructor.person.username)
+    mistyped = " ".join(["qqzz", *passphrase.split()[1:]])
+    for text in (f"{username}\n{other}", f"{passphrase}\n{username}", f"{username}\n{mistyped}", passphrase):
+        filesystem.write_atomically(Path("wrong"), text.encode())
+        error = shell.run("course list", user="wrong", status=4)["error"]
+        assert error["code"] == "sign_in"
+        assert "qqzz" not in error["message"]
+        assert passphrase not in error["message"]
+    filesystem.write_atomically(Path("public"), Path("admin").read_bytes(), 0o644)
+    for user in ("public", "missing", ""):
+        shell.run("course list", user=user, status=4)
+    shell.run_without_writes(IMPORT, user="instructor", status=5)
+    shell.run_without_writes("course create B Biology", user="student", status=5)
+
+
+@pytest.mark.parametrize("shell", ["lab"], indirect=True)
+def test_nothing_is_done_until_there_is_a_quorum(shell: Shell) -> None:
+    async def has_no_quorum() -> bool:
+        return not (await shell.room.admin.status()).quorum
+
+    others = shell.room.school.nodes[1:]
+    for node in others:
+        node.kill()
+    asyncio.run(eventually(has_no_quorum))
+    for line in (IMPORT, "course create B Biology", "export grades T-1 out.csv"):
+        assert shell.run_without_writes(f"{line} --wait 0", status=7)["error"]["code"] == "no_quorum"
+    shell.run("course list --wait 0 --data nowhere", status=6)
+    others[0].start()
+    shell.run(f"{IMPORT} --wait 120")
+    shell.assert_newest_codes_work()
+
+
+def test_a_course_is_created_and_filled_once(shell: Shell) -> None:
+    create = f"course create BIO Biology --class 7a --instructor {shell.room.instructor.person.username}"
+    shell.run_without_writes(create, status=3)  # The class does not exist yet.
+    shell.run(IMPORT)
+    assert shell.run_without_writes(f"{create} --dry-run")["is_new"]
+    course = shell.run(create)["id"]
+    assert shell.run_without_writes(create)["id"] == course
+    shell.run_without_writes("course create bio Chemistry", status=3)
+    shell.run_without_writes(f"course create {'X' * 500} Long --dry-run", status=3)
+    listed = {row["id"]: row for row in shell.run("course list", user="instructor")["courses"]}
+    assert listed[course]["students"] == 3
+
+    pack(Path("course.imscc"), canvas_course())
+    fill = "course import BIO course.imscc"
+    preview = shell.run_without_writes(f"{fill} --dry-run")
+    assert preview["counts"]["ready"]
+    assert shell.run(f"{fill} --drafts --shift-days 7", user="instructor")["items"] == preview["items"]
+    again = shell.run_without_writes(fill)
+    assert again["counts"]["ready"] == again["counts"]["changed"] == 0
+    assert again["drafts"]
+    assert again["shift_days"] == 7
+
+
+def test_only_instructors_export_and_a_full_disk_keeps_the_old_file(
+    shell: Shell, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    room = shell.room
+    asyncio.run(release_grade(room))
+    marks = {room.students[0].person.number: Mark.LATE}
+    asyncio.run(mark_lesson(room.instructor, room.course, LessonKey(date(2025, 3, 3)), marks))
+    output = Path("out.csv")
+    for kind, column, value in (("grades", "percent", "75"), ("attendance", "2025-03-03", "Late")):
+        export = f"export {kind} t-1 out.csv"
+        output.write_text("yesterday")
+        shell.run(export, user="admin", status=5)
+        shell.run(export, user="student", status=5)
+        with monkeypatch.context() as patch:
+            patch.setattr(filesystem, "fsync", disk_full)
+            shell.run(export, user="instructor", status=8)
+        assert output.read_text() == "yesterday"
+        assert shell.run_without_writes(export, user="instructor")["students"] == 2
+        assert value in [row[column] for row in read_csv(output)]
+    assert (
+        shell.run("export attendance T-1 out.csv --first-day 2025-03-04", user="instructor")["lessons"] == 0
+    )
+    asyncio.run(create_course(room.instructor, COURSE))
+    shell.run("export grades T-1 out.csv", user="instructor", status=3)
+    shell.run(f"export grades {room.course} out.csv", user="instructor")
+
+
+def test_an_export_with_unreadable_grades_is_no_success(shell: Shell) -> None:
+    room = shell.room
+
+    async def reset_passphrase() -> Session:
+        accounts = {row.person: row for row in await people.list_accounts(room.admin)}
+        invitation = await people.reinvite(room.admin, person=accounts[room.instructor.person.number])
+        return await room.school.first_sign_in(room.school.nodes[0], invitation)
+
+    asyncio.run(release_grade(room))
+    shell.save_credentials("instructor", asyncio.run(reset_passphrase()))
+    assert shell.run("export grades T-1 out.csv", user="instructor", status=9)["result"]["unreadable"]
+
+
+def test_a_backup_has_a_dry_run_and_reports_a_full_disk(shell: Shell) -> None:
+    """In subprocesses, because a backup lowers its process's priority."""
+    script = "sys.exit(main(['admin', 'backup', 'share', '--json', *sys.argv[1:]]))"
+    Path("share").mkdir()
+    assert json.loads(run_python(script, "--dry-run").stdout)["result"]["contents"]["courses"] == 1
+    assert not list(Path("share").iterdir())
+    no_space = "import shutil, types\nshutil.disk_usage = lambda path: types.SimpleNamespace(free=0)\n"
+    failed = run_python(no_space + script)
+    assert failed.returncode == 8
+    assert json.loads(failed.stdout)["error"]["code"] == "disk_full"
+    assert Path(json.loads(run_python(script).stdout)["result"]["file"]).is_file()
+
+
+def test_no_command_loads_qt(shell: Shell) -> None:
+    pack(Path("course.imscc"), canvas_course())
+    Path("share").mkdir()
+    lines = (
+        IMPORT,
+        "course create BIO Biology --class 7A",
+        "course import BIO course.imscc",
+        "course list",
+        "export grades BIO grades.xlsx",
+        "export attendance BIO attendance.csv",
+    )
+    result = run_python(WITHOUT_QT, *(f"{line} --credentials admin" for line in lines), "admin backup share")
+    assert result.returncode == 0, result.stderr.decode()
+
+
+@pytest.mark.parametrize("line", ["course list --passphrase secret", "export grades T-1 ."])
+def test_a_usage_error_is_json_too(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main([*line.split(), "--json"])
+    assert json.loads(capsys.readouterr().out)["error"]["code"] == "usage"
