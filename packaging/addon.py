@@ -48,8 +48,15 @@ using them you accept NVIDIA's terms: see the folder `licences` and https://docs
 """
 
 
-def gather(target: Path, search_path: list[str] = sys.path) -> Path:
-    """Copy the add-on's packages and licences from `search_path` into `target`, and return it."""
+def gather(target: Path, search_path: list[str] = sys.path, runtimes: Sequence[Path] = ()) -> Path:
+    """Copy the add-on's packages and licences from `search_path` into `target`, and return it.
+
+    Args:
+        runtimes: Shared libraries to put beside llama.cpp.
+
+    Raises:
+        SetupError: A native library is not declared.
+    """
     shutil.rmtree(target, ignore_errors=True)
     packages = [next(iter(distributions(name=name, path=search_path))) for name in PACKAGES]
     for package in packages:
@@ -57,7 +64,9 @@ def gather(target: Path, search_path: list[str] = sys.path) -> Path:
             if not any(fnmatch(file.as_posix(), pattern) for pattern in EXCLUDED_FILES):
                 (target / file).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copyfile(Path(str(file.locate())), target / file)
-    licences.write(target, [licences.distribution(package) for package in packages])
+    for runtime in runtimes:
+        shutil.copy(runtime, target / "xllamacpp")
+    licences.write(target, [*map(licences.distribution, packages), *licences.native_libraries(target)])
     return target
 
 

@@ -39,7 +39,10 @@ SPEC = ROOT / "packaging" / "frozen" / "lms-desktop.spec"
 def sources() -> Iterator[Path]:
     """Yield every input file of the frozen build."""
     yield from (ROOT / "pyproject.toml", ROOT / "packaging" / "constraints.txt", ROOT / "LICENSE")
-    yield from (ROOT / "packaging" / name for name in ("contents.py", "elf.py", "licences.py"))
+    yield from (
+        ROOT / "packaging" / name
+        for name in ("contents.py", "elf.py", "licences.py", "native.py", "native.toml")
+    )
     for folder in ("lms_desktop", "resources", "packaging/frozen"):
         files = (path for path in (ROOT / folder).rglob("*") if path.is_file() and path.suffix != ".pyc")
         yield from sorted(files)
@@ -76,6 +79,7 @@ def build_frozen() -> Path:
     if FINGERPRINT_FILE.exists() and FINGERPRINT_FILE.read_text("ascii") == wanted and BUNDLE.exists():
         return BUNDLE
     import licences
+    import native
 
     from lms_desktop.gateway.site import has_bytecode, prepare_site
 
@@ -93,6 +97,7 @@ def build_frozen() -> Path:
     if subprocess.run(command, cwd=ROOT, env=environment).returncode:
         raise SetupError("PyInstaller failed. See its output above.")
     if sys.platform.startswith("linux"):
+        native.omit_jbig(BUNDLE)
         lower_glibc_requirement()
     licences.gather(BUNDLE, WORK)
     FINGERPRINT_FILE.write_text(wanted, "ascii")
@@ -138,12 +143,17 @@ def build_release(python_dir: Path | None, certificate: Path | None) -> list[Pat
     """Build every file of a release and return their paths. The arguments are those of `windows.build`."""
     import addon
     import deb
+    import licences
     import release
     import strings
     import windows
 
     if problems := list(strings.problems(release=True)):
         raise SetupError("\n".join(["Correct these translations before a release:", *problems]))
+    if missing := licences.missing_packages():
+        bootstrap.install_system_packages(missing, as_root=os.geteuid() == 0)
+        for bundle in (BUNDLE, windows.BUNDLE):  # an earlier build lacks their texts
+            shutil.rmtree(bundle, ignore_errors=True)
     program, tutor = windows.build(python_dir, certificate, source_date())
     installers = {
         program: windows.BUNDLE,

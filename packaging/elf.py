@@ -1,4 +1,4 @@
-"""Read the library and glibc requirements of ELF binaries, and lower the latter where it is safe.
+"""Read the library and glibc requirements of ELF binaries, and lower them where it is safe.
 
 The loader rejects a binary that references a glibc symbol version newer than the system's. Python built on
 Debian 12 has one symbol newer than anything in the Qt wheels, `hypot@GLIBC_2.35`. It differs from the
@@ -18,6 +18,8 @@ DOWNGRADABLE_SYMBOLS = {("libm.so.6", "GLIBC_2.35"): frozenset({"hypot"})}
 
 BASE_VERSIONS = {62: "GLIBC_2.2.5", 183: "GLIBC_2.17"}  # by ELF machine: x86-64, AArch64
 _DYNAMIC = 6
+_DYNSYM = 11
+_WEAK_FUNCTION = 0x22  # STB_WEAK, STT_FUNC
 _VERSYM = 0x6FFFFFFF
 _VERNEED = 0x6FFFFFFE
 _NEEDED = 1
@@ -80,6 +82,14 @@ def downgrade_symbols(path: Path) -> bool:
     return changed
 
 
+def unlink_library(path: Path, library: str, prefix: str) -> None:
+    """Let a binary load without a library whose functions start with `prefix`. Calling one then crashes."""
+    binary = _Binary(path.read_bytes())
+    binary.remove_needed(library)
+    binary.weaken_imports(prefix)
+    path.write_bytes(binary.data)
+
+
 def _version(name: str) -> Version:
     family, _, number = name.partition("_")
     digits = number.split(".")
@@ -122,6 +132,28 @@ class _Binary:
                 tag, value = _TAG.unpack_from(self.data, offset)
                 if tag == _NEEDED:
                     yield self._text(string_table + value)
+
+    def remove_needed(self, library: str) -> None:
+        """Delete a DT_NEEDED entry, and pad the section with DT_NULL."""
+        (section,) = self._of_kind(_DYNAMIC)
+        _, _, _, _, start, size, link, *_ = section
+        string_table = self._sections[link][4]
+        entries = [
+            _TAG.pack(tag, value)
+            for tag, value in _TAG.iter_unpack(self.data[start : start + size])
+            if tag != _NEEDED or self._text(string_table + value) != library
+        ]
+        self.data[start : start + size] = b"".join(entries).ljust(size, b"\0")
+
+    def weaken_imports(self, prefix: str) -> None:
+        """The loader resolves a missing weak symbol to null instead of failing."""
+        (section,) = self._of_kind(_DYNSYM)
+        _, _, _, _, start, size, link, *_ = section
+        string_table = self._sections[link][4]
+        for offset in range(start, start + size, _SYMBOL.size):
+            name, _, *others = _SYMBOL.unpack_from(self.data, offset)
+            if self._text(string_table + name).startswith(prefix):
+                _SYMBOL.pack_into(self.data, offset, name, _WEAK_FUNCTION, *others)
 
     def symbols(self, number: int) -> Iterator[str]:
         """Yield the names of the symbols with this version index."""

@@ -13,7 +13,7 @@ from pathlib import Path
 import licences
 from bootstrap import ROOT
 from cyclonedx.contrib.license.factories import LicenseFactory
-from cyclonedx.model import HashAlgorithm, HashType
+from cyclonedx.model import HashAlgorithm, HashType, Property
 from cyclonedx.model.bom import Bom, BomMetaData
 from cyclonedx.model.component import Component, ComponentType
 from cyclonedx.output.json import JsonV1Dot6
@@ -47,7 +47,7 @@ def assemble(installers: Mapping[Path, Path], target: Path, date: int) -> list[P
 
 
 def _bill_of_materials(installer: Path, bundle: Path, date: int) -> str:
-    """Return CycloneDX 1.6 JSON (ECMA-424). Libraries that a wheel vendors count as part of that wheel."""
+    """Return CycloneDX 1.6 JSON (ECMA-424). A native library has its files instead of a version."""
     digest = _sha256(installer)
     parse_licence = LicenseFactory().make_from_string
     product = Component(
@@ -61,10 +61,11 @@ def _bill_of_materials(installer: Path, bundle: Path, date: int) -> str:
     components = [
         Component(
             name=part.name,
-            version=part.version,
+            version=part.version or None,
             bom_ref=f"{part.name}@{part.version}",
             licenses=[parse_licence(part.licence)],
-            purl=PackageURL.from_string(f"pkg:{part.registry}/{part.name}@{part.version}"),
+            purl=PackageURL.from_string(f"pkg:{part.registry}/{part.name}@{part.version}".removesuffix("@")),
+            properties=[Property(name="lms-desktop:file", value=file) for file in part.files],
         )
         for part in licences.read(bundle)
     ]
@@ -80,7 +81,7 @@ def _bill_of_materials(installer: Path, bundle: Path, date: int) -> str:
 def _write_notices(installers: Mapping[Path, Path], destination: Path) -> None:
     with zipfile.ZipFile(destination, "w", zipfile.ZIP_DEFLATED) as archive:
         for installer, bundle in installers.items():
-            texts = sorted((bundle / licences.FOLDER).glob("*/*"))
+            texts = sorted(filter(Path.is_file, (bundle / licences.FOLDER).glob("*/**/*")))
             for path in (bundle / "LICENSE", bundle / licences.LIST, *texts):
                 archive.write(path, installer.name / path.relative_to(bundle))
 

@@ -19,6 +19,7 @@ from pathlib import Path
 
 import addon
 import contents
+import licences
 import msi
 from bootstrap import ROOT, SetupError
 from commands import pip, require_program, run
@@ -34,6 +35,8 @@ from lms_desktop.sandbox.image import image_path
 HOME = ROOT / "build" / "windows"
 PYTHON = HOME / "python"
 PACKAGES = PYTHON / "Lib" / "site-packages"
+RUNTIMES = [PACKAGES / "shiboken6" / name for name in ("msvcp140.dll", "vcomp140.dll")]
+"""The C++ and OpenMP runtimes, which are not on every Windows."""
 BUNDLE = HOME / "lms-desktop"
 ADDON = HOME / "tutor"
 WHEELS = ROOT / "packaging" / "windows" / "wheels.txt"
@@ -104,20 +107,22 @@ def build(python_dir: Path | None, certificate: Path | None, date: int) -> list[
         date: The mtime of all files, in Unix seconds.
     """
     python = prepare(python_dir)
-    site = {SITE_VARIABLE: windows_path(prepare_site())}  # Wine's Python has no Node.js to build it with
+    paths = {
+        SITE_VARIABLE: windows_path(prepare_site()),  # Wine's Python has no Node.js to build it with
+        licences.SHARE_VARIABLE: windows_path(licences.copy_debian_texts(HOME / "share")),
+    }
     # Keep the prefix outside the project: its Z: drive links to /, which sends setuptools into a loop.
     with tempfile.TemporaryDirectory() as prefix, closing(Wine(Path(prefix))) as computer:
         frozen = computer.run(
             str(python / "python.exe"), windows_path(ROOT / "packaging" / "build.py"), "frozen",
-            timeout_s=FREEZE_TIMEOUT_S, PYTHONPATH=windows_path(ROOT), SOURCE_DATE_EPOCH=str(date), **site,
+            timeout_s=FREEZE_TIMEOUT_S, PYTHONPATH=windows_path(ROOT), SOURCE_DATE_EPOCH=str(date), **paths,
         )  # fmt: skip
     if frozen.returncode:
         raise SetupError(f"The Windows program could not be frozen:\n{frozen.stdout.strip()}")
     if certificate:
         for program in BUNDLE.glob("*.exe"):
             sign(program, certificate)
-    libraries = addon.gather(ADDON / addon.FOLDER, [str(PACKAGES)]) / "xllamacpp"
-    _copy_runtimes(libraries)
+    addon.gather(ADDON / addon.FOLDER, [str(PACKAGES)], RUNTIMES)
     installers = [
         msi.build(BUNDLE, HOME.parent / f"lms-desktop_{__version__}.msi", __version__, date),
         msi.build_addon(ADDON, HOME.parent / f"lms-desktop-tutor_{__version__}.msi", __version__, date),
@@ -143,18 +148,13 @@ def build_gpu_addon(python_dir: Path | None, torch_source: str) -> Path:
     addon.gather_gpu(target, wheelhouse, torch_source, [python / "Lib"])
     for extension in (*python.glob("*.pyd"), *python.glob("DLLs/*.pyd")):
         shutil.copy(extension, target)
-    _copy_runtimes(target / "torch" / "lib")
+    for runtime in RUNTIMES:
+        shutil.copy(runtime, target / "torch" / "lib")
     with tempfile.TemporaryDirectory() as prefix, closing(Wine(Path(prefix))) as computer:
         arguments = (*addon.COMPILE_OPTIONS, windows_path(target))
         computer.run(str(python / "python.exe"), *arguments, timeout_s=FREEZE_TIMEOUT_S)
     archive = HOME.parent / f"lms-desktop-gpu_{__version__}"
     return Path(shutil.make_archive(str(archive), "zip", HOME, target.name))
-
-
-def _copy_runtimes(folder: Path) -> None:
-    """Copy the C++ and OpenMP runtimes, which are not on every Windows."""
-    for runtime in ("msvcp140.dll", "vcomp140.dll"):
-        shutil.copy(PACKAGES / "shiboken6" / runtime, folder)
 
 
 def sign(file: Path, certificate: Path) -> None:

@@ -331,6 +331,8 @@ def test_every_component_has_a_licence(bundle: Path) -> None:
     reranker = find_reranker().published.repository.lower().partition("/")[2]
     for name in ("numpy", "onnxruntime", "pyzmq", "python", model, reranker, "tokenizers"):
         assert any((bundle / "licences" / name).iterdir()), name
+    assert "leptonica (BSD-2-Clause)" in listed
+    assert not list(bundle.rglob("libjbig*"))
 
 
 def test_package_declares_its_dependencies(bundle: Path, packages: Path) -> None:

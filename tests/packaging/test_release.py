@@ -25,7 +25,8 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for installer, bundle in installers.items():
         installer.write_text(installer.name)
         packages = map(metadata.distribution, CONTENTS[installer.name])
-        licences.write(bundle, [licences.distribution(package) for package in packages])
+        (bundle / "libheif-7a3e919c.so.1").touch()
+        licences.write(bundle, [*map(licences.distribution, packages), *licences.native_libraries(bundle)])
     (root / "out").mkdir()
     (root / "out" / "earlier.msi").touch()
     release.assemble(installers, root / "out", 1_767_225_600)
@@ -53,7 +54,7 @@ def test_each_installer_has_a_valid_bill_of_its_own_materials(folder: Path) -> N
         assert {component["purl"] for component in bill["components"]} == {
             f"pkg:pypi/{package.lower().replace('_', '-')}@{metadata.version(package)}"
             for package in packages
-        }
+        } | {"pkg:generic/libheif"}
         (checksum,) = bill["metadata"]["component"]["hashes"]
         assert checksum["content"] == hashlib.sha256(name.encode()).hexdigest()
 
@@ -62,3 +63,4 @@ def test_the_notices_contain_the_licence_texts(folder: Path) -> None:
     with zipfile.ZipFile(next(folder.glob("*_licences.zip"))) as archive:
         assert b"pyzmq" in archive.read("lms-desktop_1.deb/THIRD-PARTY.txt")
         assert b"Apache License" in archive.read("lms-desktop_1.msi/licences/pynacl/LICENSE")
+        assert b"github.com/strukturag/libheif" in archive.read("lms-desktop_1.msi/THIRD-PARTY.txt")
