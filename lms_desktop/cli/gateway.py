@@ -2,6 +2,7 @@
 
 import argparse
 import asyncio
+import ipaddress
 import logging
 import sys
 from collections.abc import Sequence
@@ -28,6 +29,14 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--host", default="127.0.0.1", help="address to listen on (default: %(default)s)")
     parser.add_argument(
         "--port", type=int, default=config.DEFAULT_GATEWAY_PORT, help="HTTP port (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--proxy",
+        type=ipaddress.ip_network,
+        action="append",
+        default=[],
+        metavar="ADDRESS",
+        help="trust X-Forwarded-For from this address or network, besides loopback (repeatable)",
     )
     parser.add_argument("--site", type=Path, help="serve this folder instead of the built-in web page")
     parser.add_argument(
@@ -78,6 +87,6 @@ async def _serve(options: argparse.Namespace, site: Path) -> None:
     stopping = asyncio.Event()
     on_stop_request(stopping.set, watch_stdin=options.embedded)
     data = options.data or config.machine_data_dir()
-    async with run_gateway(data, site, host=options.host, port=options.port) as port:
+    async with run_gateway(data, site, host=options.host, port=options.port, proxies=options.proxy) as port:
         print(f"Listening on http://{options.host}:{port}", flush=True)
         await stopping.wait()

@@ -10,7 +10,6 @@ node arguments come from the registry value NODE_OPTIONS.
 import argparse
 import shlex
 import subprocess
-from collections import deque
 from typing import Any
 
 import pywintypes
@@ -22,6 +21,7 @@ import win32serviceutil
 
 from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT, REGISTRY_KEY
 from lms_desktop.errors import decode_line
+from lms_desktop.gateway import security_log
 from lms_desktop.system.subprocesses import (
     start_subprocess,
     subprocess_command,
@@ -152,12 +152,16 @@ class NodeService(win32serviceutil.ServiceFramework):
     def SvcDoRun(self) -> None:  # noqa: N802
         """Block until the node exits."""
         event_log.report(f"The {self._command} has started.")
-        last_line = deque(self._process.stderr or (), maxlen=1)
+        last_line = ""
+        for line in self._process.stderr or ():
+            last_line = line.decode(errors="replace").strip()
+            if last_line.startswith(f"WARNING {security_log.log.name}:"):
+                event_log.report(last_line)
         status = self._process.wait()
         if self._stopping:
             event_log.report(f"The {self._command} has stopped normally.")
             return
-        reason = decode_line(b"".join(last_line).decode(errors="replace").strip())
+        reason = decode_line(last_line)
         event_log.report(f"The {self._command} exited with status {status}. {reason}", failed=True)
         if status not in NO_RESTART_STATUSES:
             raise SystemExit(status or 1)  # reported to the SCM as a failure

@@ -47,6 +47,8 @@ async def _run_checks(data_dir: Path, name: str) -> list[Finding]:
         if name:
             online = {machine.machine for machine in snapshot.machines if machine.online}
             return diagnose_peer(name, snapshot.machines, online, snapshot.info.machine)
+        access = await link.query(get_access_settings) if snapshot.machines else []
+        is_on_internet = any(settings.gateway_enabled for settings in access)
         connectivity = await node_checks.check_connectivity(link, snapshot) if snapshot.machines else []
         return [
             *check_data_folder(data_dir),
@@ -56,7 +58,7 @@ async def _run_checks(data_dir: Path, name: str) -> list[Finding]:
             *node_checks.check_alarms(snapshot.status),
             *connectivity,
             *(await node_checks.check_dropped_messages(link)),
-            *(await node_checks.check_backup(link)),
+            *(await node_checks.check_backup(link, is_required=is_on_internet)),
             *(await node_checks.check_tutor(link) if snapshot.machines else []),
             *(await check_gateway(link, snapshot) if snapshot.machines else []),
             *(await _check_school_sign_in(link) if snapshot.machines else []),

@@ -1,19 +1,39 @@
 """Checks home access the way a student's browser uses it: through the public address."""
 
 import asyncio
+import json
+import ssl
+import time
+from collections.abc import Awaitable, Callable
 from http import HTTPStatus
+from typing import Any
 
 import aiohttp
+from aiohttp.connector import Connection
 
 from lms_desktop.client.link import Link
 from lms_desktop.client.machines.diagnostics import Finding, Health
 from lms_desktop.doctor.node_checks import NodeSnapshot
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.gateway import API_PATH, Challenge
 from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.wire import WireError, decode
 
 TIMEOUT_S = 10.0
+EXPIRY_WARNING_DAYS = 14
+_DAY_S = 86_400
+_MAX_CONFIG_BYTES = 4096
+
+
+class _ResponseWithCertificate(aiohttp.ClientResponse):
+    """Reads the certificate early, because a short response releases its connection at once."""
+
+    certificate: dict[str, Any] | None = None
+
+    async def start(self, connection: Connection) -> aiohttp.ClientResponse:
+        if connection.transport is not None:
+            self.certificate = connection.transport.get_extra_info("peercert")
+        return await super().start(connection)
 
 
 async def check_gateway(link: Link, snapshot: NodeSnapshot) -> list[Finding]:
@@ -30,14 +50,29 @@ async def check_gateway(link: Link, snapshot: NodeSnapshot) -> list[Finding]:
                 _("Choose another computer in Settings > Access settings."),
             )
         ]
-    return [await probe_gateway(settings.url, snapshot.info.cluster_id or b"")]
+    probes = [probe_gateway(settings.url, snapshot.info.cluster_id or b"")]
+    if settings.page_url not in ("", settings.url):
+        probes.append(probe_page(settings.page_url, settings.url))
+    return await asyncio.gather(*probes)
 
 
 async def probe_gateway(url: str, cluster_id: bytes) -> Finding:
     """Return the first problem with the gateway at the origin `url`, or that it works."""
+    return await _run_probe(url, lambda http: _probe_gateway(http, url, cluster_id))
+
+
+async def probe_page(url: str, gateway_url: str) -> Finding:
+    """Return the first problem with the exported page at the origin `url`, or that it works."""
+    return await _run_probe(url, lambda http: _probe_page(http, url, gateway_url))
+
+
+async def _run_probe(url: str, probe: Callable[[aiohttp.ClientSession], Awaitable[Finding]]) -> Finding:
     try:
-        async with asyncio.timeout(TIMEOUT_S), aiohttp.ClientSession(trust_env=True) as http:
-            return await _probe(http, url, cluster_id)
+        async with (
+            asyncio.timeout(TIMEOUT_S),
+            aiohttp.ClientSession(trust_env=True, response_class=_ResponseWithCertificate) as http,
+        ):
+            return await probe(http)
     except aiohttp.ClientSSLError:
         return _fault(
             _("The certificate of {url} is missing, expired or not trusted.").format(url=url),
@@ -55,7 +90,7 @@ async def probe_gateway(url: str, cluster_id: bytes) -> Finding:
         )
 
 
-async def _probe(http: aiohttp.ClientSession, url: str, cluster_id: bytes) -> Finding:
+async def _probe_gateway(http: aiohttp.ClientSession, url: str, cluster_id: bytes) -> Finding:
     fix = _(
         "Start the lms-desktop-gateway service on the gateway's computer, and point the HTTPS proxy at it."
     )
@@ -67,12 +102,59 @@ async def _probe(http: aiohttp.ClientSession, url: str, cluster_id: bytes) -> Fi
     async with http.ws_connect(url + API_PATH) as socket:
         if decode(Challenge, await socket.receive_bytes()).cluster_id != cluster_id:
             return _fault(_("{url} leads to another school's gateway.").format(url=url), fix)
-    if "default-src 'none'" not in "".join(page.headers.getall("Content-Security-Policy", ())):
+    if not _has_policy(page):
         return _fault(
             _("{url} is served without its Content Security Policy.").format(url=url),
             _("Make the HTTPS proxy pass on the gateway's headers unchanged."),
         )
-    return Finding("gateway", Health.OK, _("The gateway answers at {url}.").format(url=url))
+    working = Finding("gateway", Health.OK, _("The gateway answers at {url}.").format(url=url))
+    return _check_expiry(url, page) or working
+
+
+async def _probe_page(http: aiohttp.ClientSession, url: str, gateway_url: str) -> Finding:
+    fix = _(
+        "Publish the output of “lms-desktop gateway --export-site” there with the headers that it prints, "
+        "or correct the web page address in Settings > Access settings."
+    )
+    async with http.get(url, allow_redirects=False) as page:
+        if page.status != HTTPStatus.OK:
+            return _fault(
+                _("{url} answers with HTTP status {status}.").format(url=url, status=page.status), fix
+            )
+    async with http.get(f"{url}/config.js", allow_redirects=False) as response:
+        try:
+            config = await response.content.readexactly(_MAX_CONFIG_BYTES)
+        except asyncio.IncompleteReadError as end:
+            config = end.partial
+    if json.dumps(gateway_url).encode() not in config:
+        return _fault(_("{url} does not serve the web page for this school's gateway.").format(url=url), fix)
+    if not _has_policy(page):
+        return _fault(_("{url} is served without its Content Security Policy.").format(url=url), fix)
+    working = Finding("gateway", Health.OK, _("The web page is served at {url}.").format(url=url))
+    return _check_expiry(url, page) or working
+
+
+def _has_policy(page: aiohttp.ClientResponse) -> bool:
+    return "default-src 'none'" in "".join(page.headers.getall("Content-Security-Policy", ()))
+
+
+def _check_expiry(url: str, page: aiohttp.ClientResponse) -> Finding | None:
+    """Caddy renews with a third of the lifetime left, so a short-lived certificate is overdue at a sixth."""
+    assert isinstance(page, _ResponseWithCertificate)
+    if not page.certificate:
+        return None
+    start = ssl.cert_time_to_seconds(page.certificate["notBefore"])
+    end = ssl.cert_time_to_seconds(page.certificate["notAfter"])
+    remaining_s = end - time.time()
+    if remaining_s >= min(EXPIRY_WARNING_DAYS * _DAY_S, (end - start) / 6):
+        return None
+    days = int(remaining_s // _DAY_S) + 1
+    what = ngettext(
+        "The certificate of {url} expires within {n} day.",
+        "The certificate of {url} expires within {n} days.",
+        days,
+    )
+    return _fault(what.format(url=url, n=days), _("Renew it, or find out why automatic renewal fails."))
 
 
 def _fault(what: str, fix: str) -> Finding:

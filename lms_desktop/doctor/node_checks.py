@@ -19,10 +19,12 @@ from lms_desktop.node.machine.data_dir import find_partition
 from lms_desktop.node.transport import peer_transport
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
+    BackupState,
     GetBackupState,
     GetIdentity,
     GetStatus,
     GetTutorState,
+    ListBackups,
     ListDropCounts,
     ListMachines,
     ListPeersSeenBy,
@@ -34,6 +36,7 @@ from lms_desktop.school.machines.lifecycle import SchoolRow, get_school
 
 CLOCK_SKEW_WARNING_MS = 5_000
 REQUEST_TIMEOUT_S = 5.0
+LIST_BACKUPS_TIMEOUT_S = 30.0
 MAX_PEERS_QUERIED = 200
 VOTER_ROLES = ("leader", "voter")
 BENIGN_DROP_REASONS = (
@@ -463,27 +466,19 @@ def _local_drop_finding(count: int) -> Finding:
     )
 
 
-async def check_backup(link: NodeClient) -> list[Finding]:
-    """Check that a recent, complete backup exists on a separate disk."""
+async def check_backup(link: NodeClient, *, is_required: bool = False) -> list[Finding]:
+    """Check that a recent, complete backup exists on a separate disk.
+
+    Args:
+        is_required: Never having set up backups is a fault, not just a reminder for a new school.
+    """
     try:
         state = await link.call(GetBackupState(), timeout_s=REQUEST_TIMEOUT_S)
     except NodeRequestError:  # not a cluster member yet
         return []
     local_backup = state.completed
-    last = state.last
     if not state.folder:
-        if last is not None and int(time.time() * 1000) - last.created_ms <= OVERDUE_MS:
-            return [Finding("backup", Health.OK, _("Backups run on {machine}.").format(machine=last.machine))]
-        if state.elsewhere:
-            return [Finding("backup", Health.OK, _("Backups run on another computer."))]
-        return [
-            Finding(
-                "backup",
-                Health.NOTE,
-                _("Backups are not set up on this computer."),
-                _("On one computer, choose a folder on the Backups page or run “lms-desktop admin backup”."),
-            )
-        ]
+        return [_check_backup_elsewhere(state, is_required=is_required)]
     if local_backup is None:
         message = str(state.error) or _("No backups yet.")
         return [Finding("backup", Health.FAULT, message, _("Check the backup folder, then run a backup."))]
@@ -501,6 +496,8 @@ async def check_backup(link: NodeClient) -> list[Finding]:
                 _("Check the backup folder, then run a backup."),
             )
         ]
+    if problem := await _backup_folder_problem(link):
+        return [Finding("backup", Health.FAULT, problem, _("Check the backup folder, then run a backup."))]
     partitions = psutil.disk_partitions(all=True)
     data_disk = find_partition(link.data_dir, partitions)
     if data_disk is not None and data_disk == find_partition(Path(state.folder), partitions):
@@ -519,6 +516,27 @@ async def check_backup(link: NodeClient) -> list[Finding]:
         fix = _("Run backups on a storage computer, which has all submitted files.")
         return [Finding("backup", Health.NOTE, f"{text} {missing_text}", fix)]
     return [Finding("backup", Health.OK, text)]
+
+
+def _check_backup_elsewhere(state: BackupState, *, is_required: bool) -> Finding:
+    last = state.last
+    if last is not None and int(time.time() * 1000) - last.created_ms <= OVERDUE_MS:
+        return Finding("backup", Health.OK, _("Backups run on {machine}.").format(machine=last.machine))
+    fix = _("On one computer, choose a folder on the Backups page or run “lms-desktop admin backup”.")
+    if last is not None or state.elsewhere or is_required:
+        return Finding(
+            "backup", Health.FAULT, _("No computer has reported a backup in the last two days."), fix
+        )
+    return Finding("backup", Health.NOTE, _("Backups are not set up on this computer."), fix)
+
+
+async def _backup_folder_problem(link: NodeClient) -> str:
+    """The node remembers its last backup even after the drive has been removed or wiped."""
+    try:
+        backups = await link.call(ListBackups(), timeout_s=LIST_BACKUPS_TIMEOUT_S)
+    except ClientError as error:
+        return str(error)
+    return _("The backup folder has no usable backup.") if all(backup.problem for backup in backups) else ""
 
 
 async def check_tutor(link: NodeClient) -> list[Finding]:

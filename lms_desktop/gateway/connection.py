@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 from typing import Final
 
 from aiohttp import WSMsgType, web
@@ -11,10 +11,11 @@ from lms_desktop.gateway.admission import Admission
 from lms_desktop.gateway.errors import RefusedError, error_reply
 from lms_desktop.gateway.limits import MAX_FRAME_BYTES, BoundedDict
 from lms_desktop.gateway.requests import StudentRequests
-from lms_desktop.protocol.gateway import PIECE_BYTES, PIECES_VERSION, ReplyPiece, split_chunk
+from lms_desktop.gateway.security_log import SecurityEvent
+from lms_desktop.protocol.gateway import PIECE_BYTES, PIECES_VERSION, Refusal, ReplyPiece, split_chunk
 from lms_desktop.protocol.local import Event, Subscribe
 from lms_desktop.protocol.rpc import Call, encode_reply
-from lms_desktop.wire import WireError, decode
+from lms_desktop.wire import InvalidDataError, WireError, decode
 
 CONTROL_FRAME_INTERVAL_S: Final = 0.1
 BYTES_PER_CALL: Final = 256 << 10
@@ -49,12 +50,14 @@ class DeviceConnection:
         requests: StudentRequests,
         admission: Admission,
         max_calls: int,
+        report: Callable[[SecurityEvent], None],
     ) -> None:
         self.public = public
         self._socket = socket
         self._protocol = protocol
         self._requests = requests
         self._admission = admission
+        self._report = report
         self._slots = asyncio.Semaphore(max_calls)
         self._is_subscribed = False
         self._events: BoundedDict[Hashable, Event] = BoundedDict(256)
@@ -121,6 +124,11 @@ class DeviceConnection:
             self._admission.student_of(self.public)
             return encode_reply(call.number, await handler(request))
         except Exception as error:
+            match error:
+                case RefusedError(refusal=Refusal.QUOTA):
+                    self._report(SecurityEvent.QUOTA)
+                case RefusedError(refusal=Refusal.NOT_ALLOWED) | InvalidDataError():
+                    self._report(SecurityEvent.FORBIDDEN_CALL)
             return error_reply(call.number, error)
 
     async def _send_reply(self, number: int, reply: bytes) -> None:

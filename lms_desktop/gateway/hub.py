@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 from collections import Counter
 from collections.abc import Iterator
+from functools import partial
 from typing import Final
 
 from aiohttp import web
@@ -11,13 +12,15 @@ from aiohttp import web
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.gateway.admission import Admission
+from lms_desktop.gateway.byte_budget import ByteBudget
 from lms_desktop.gateway.connection import DeviceConnection, receive_call
 from lms_desktop.gateway.errors import RefusedError, error_reply, require
 from lms_desktop.gateway.limits import MAX_FRAME_BYTES, AddressBuckets, GatewayLimits
 from lms_desktop.gateway.requests import COMMANDS, Bulkhead, StudentRequests, Upstream, redact_status
+from lms_desktop.gateway.security_log import SecurityEvent, SecurityLog
 from lms_desktop.protocol.gateway import PROTOCOLS, Challenge, Refusal, SignIn
 from lms_desktop.protocol.local import ALL_CHANGE_FLAGS, Changed, ItemChanged, StatusChanged
-from lms_desktop.protocol.pairing import ClaimPairing
+from lms_desktop.protocol.pairing import ClaimPairing, RecordDeviceUse
 from lms_desktop.protocol.rpc import encode_reply
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.home_access.devices import get_grant
@@ -31,6 +34,8 @@ HEARTBEAT_S: Final = 50.0
 CLOSE_TIMEOUT_S: Final = 2.0
 MIN_REVIEW_INTERVAL_S: Final = 0.25
 MAX_REVIEW_INTERVAL_S: Final = 30.0
+MIN_USE_INTERVAL_S: Final = 5.0
+MAX_USE_INTERVAL_S: Final = 300.0
 MAX_HANDSHAKE_BYTES: Final = 2048
 MAX_CONCURRENT_PAIRINGS: Final = 16
 _STUDENT_AREAS: Final = (
@@ -48,10 +53,12 @@ _STUDENT_AREAS: Final = (
 
 
 class Hub:
-    """All connections to one gateway. `follow_node` must run for as long as it serves."""
+    """All connections to one gateway. `follow_node` and `report_use` must run for as long as it serves."""
 
     def __init__(self, node: Link, limits: GatewayLimits) -> None:
         self.admission = Admission(node)
+        self.security_log = SecurityLog()
+        self.byte_budget = ByteBudget(limits, self.security_log)
         self._upstream = Upstream(node)
         self._limits = limits
         self._strangers: dict[asyncio.Transport, str] = {}
@@ -59,6 +66,8 @@ class Hub:
         self._connections: dict[int, list[DeviceConnection]] = {}
         self._failed_pairings = AddressBuckets(limits.failed_pairings)
         self._pairings = asyncio.Semaphore(MAX_CONCURRENT_PAIRINGS)
+        self._signed_in: set[bytes] = set()
+        self._has_sign_ins = asyncio.Event()
         self._changes = ChangeSet()
         self._needs_review = asyncio.Event()
 
@@ -75,7 +84,7 @@ class Hub:
                 async with asyncio.timeout(self._limits.handshake_s):
                     device = await self._handshake(socket, address)
             if device is not None:
-                await self._serve_device(transport, socket, *device)
+                await self._serve_device(transport, socket, address, *device)
         except OSError:
             pass
         finally:
@@ -101,6 +110,7 @@ class Hub:
             oldest = next(other for other, source in self._strangers.items() if source == busiest)
             del self._strangers[oldest]
             oldest.abort()
+            self.security_log.record(busiest, SecurityEvent.HANDSHAKE_FLOOD)
         try:
             yield
         finally:
@@ -115,11 +125,13 @@ class Hub:
         )
         await socket.send_bytes(encode(challenge))
         call = await receive_call(socket, MAX_HANDSHAKE_BYTES)
+        failure = SecurityEvent.FAILED_SIGN_IN
         try:
             request = decode(SignIn | ClaimPairing, bytes(call.request))
             await self.admission.refresh()
             require(self.admission.origin, Refusal.DISABLED)
             if isinstance(request, ClaimPairing):
+                failure = SecurityEvent.FAILED_PAIRING
                 await socket.send_bytes(encode_reply(call.number, await self._pair(request, address)))
                 return None
             public = self._verify(request, challenge)
@@ -128,8 +140,12 @@ class Hub:
                 grants = await self._upstream.node.query(get_grant, public)
             require(grants, Refusal.NOT_PAIRED)
         except (RefusedError, ClientError, InvalidDataError) as error:
+            self.security_log.record(address, failure)
             await socket.send_bytes(error_reply(call.number, error))
             return None
+        self.byte_budget.credit_sign_in(address, requests.student)
+        self._signed_in.add(public)
+        self._has_sign_ins.set()
         await socket.send_bytes(encode_reply(call.number, encode(grants[0])))
         return public, request.protocol, requests
 
@@ -160,6 +176,7 @@ class Hub:
         self,
         transport: asyncio.Transport,
         socket: web.WebSocketResponse,
+        address: str,
         public: bytes,
         protocol: int,
         requests: StudentRequests,
@@ -168,8 +185,9 @@ class Hub:
         connections = self._connections.setdefault(requests.student, [])
         if len(connections) >= 2 * self._limits.connections_per_student:  # the ended ones are still draining
             return
+        report = partial(self.security_log.record, address)
         connection = DeviceConnection(
-            socket, public, protocol, requests, self.admission, self._limits.calls_per_connection
+            socket, public, protocol, requests, self.admission, self._limits.calls_per_connection, report
         )
         connections.append(connection)
         for oldest in connections[: -self._limits.connections_per_student]:
@@ -186,6 +204,19 @@ class Hub:
             connections.remove(connection)
             if not connections:
                 del self._connections[requests.student]
+
+    async def report_use(self) -> None:
+        """Keep telling the node which devices have signed in or are still connected."""
+        while True:
+            self._has_sign_ins.clear()
+            devices = self._signed_in | {connection.public for connection in self._all_connections()}
+            with contextlib.suppress(ClientError):
+                await self._upstream.node.call(RecordDeviceUse(tuple(devices)))
+                self._signed_in -= devices
+            await asyncio.sleep(MIN_USE_INTERVAL_S if devices else 0)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(MAX_USE_INTERVAL_S):
+                    await self._has_sign_ins.wait()
 
     # --- Events ---
 

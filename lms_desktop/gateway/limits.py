@@ -30,6 +30,8 @@ class GatewayLimits(NamedTuple):
         submissions: Counted in started units of 4 KiB of their envelopes, as are other `commands`.
         backlog: With this many writes waiting in the node, only submissions are accepted.
         http_requests: Per address, which a whole school may share.
+        page_bytes: The page's files, per address. Further requests wait for up to `page_wait_s`.
+        page_credit: What a student's sign-in adds to the `page_bytes` of their address.
         failed_pairings: Per address.
         handshakes: Connections that have not signed in, in all.
         connections: Connections that have signed in, in all.
@@ -45,6 +47,9 @@ class GatewayLimits(NamedTuple):
     commands: Rate = Rate(600, DAY_S)
     backlog: int = 3_000
     http_requests: Rate = Rate(6_000, 60)
+    page_bytes: Rate = Rate(550_000_000, 1800)
+    page_wait_s: float = 50.0
+    page_credit: Rate = Rate(20_000_000, 3600)
     failed_pairings: Rate = Rate(60, 60)
     handshakes: int = 256
     handshake_s: float = 30.0

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import logging
 import time
 from collections.abc import Iterator
 from enum import Enum
@@ -14,7 +13,7 @@ from msgspec.structs import replace
 import lms_desktop.school.registry  # noqa: F401
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.link import Link
-from lms_desktop.gateway.errors import FAILED, RefusedError, require
+from lms_desktop.gateway.errors import FAILED, require
 from lms_desktop.gateway.limits import BoundedDict, GatewayLimits, TokenBucket
 from lms_desktop.gateway.pieces import PieceBuffer
 from lms_desktop.protocol import local
@@ -91,8 +90,6 @@ MIN_UPLOAD_COST: Final = 64 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
 PIECE_REFUND: Final = 0.75
 """Of a call. A piece that stays in memory costs the node nothing."""
-
-log = logging.getLogger(__name__)
 
 
 class Bulkhead(Enum):
@@ -254,9 +251,7 @@ class StudentRequests:
         name = request.name
         arguments = bytes(request.arguments)
         require(len(arguments) <= MAX_ARGUMENT_BYTES)
-        if authorise_query(self.student, name, arguments) is None:
-            log.info("refused %s for person %d", name if name in QUERIES else "a query", self.student)
-            raise RefusedError(Refusal.NOT_ALLOWED)
+        require(authorise_query(self.student, name, arguments) is not None)
         return self._unwrap(await self._query(run_remote_query, self.student, self._permits, name, arguments))
 
     async def _fetch_rows(self, request: local.FetchRows) -> local.RowsPage | None:

@@ -17,6 +17,7 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.home_access.device_use import DeviceUseService
 from lms_desktop.node.home_access.pairing import PairingService
 from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.ledger.erasure import attached_blob, referenced_blobs
@@ -108,6 +109,7 @@ class AppService:
         )
         self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
         self.pairing = PairingService(me.cluster.cluster_id, host, server, self.proposals)
+        self._device_use = DeviceUseService(me.folder, host, server)
         self.automatic_eraser = AutomaticEraser(me, host, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
         self._queries = QueryService(host)

@@ -1,4 +1,4 @@
-"""The requests that carry a pairing offer from a lab computer to the gateway's node, and on to a browser."""
+"""The requests that carry a pairing offer through the gateway's node to a browser, and track its use."""
 
 from typing import Annotated
 
@@ -6,7 +6,7 @@ from msgspec import Meta
 
 from lms_desktop.protocol.rpc import Request
 from lms_desktop.trust.devices import PairingClaim, PairingOffer
-from lms_desktop.wire import Hash
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash
 
 
 class OfferPairing(Request[None]):
@@ -29,3 +29,19 @@ class ClaimPairing(Request[bytes]):
     """
 
     claim: Annotated[bytes, Meta(max_length=PairingClaim.MAX_BYTES)]
+
+
+class RecordDeviceUse(Request[None]):
+    """Note that the browsers with these public keys are connected. The gateway sends it to its own node."""
+
+    SINCE = 2
+
+    devices: Annotated[tuple[Hash, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+
+
+class GetDeviceUse(Request[Count | None]):
+    """Get when a browser was last connected, in Unix ms, or nil if unknown. Relayed like `OfferPairing`."""
+
+    SINCE = 2
+
+    device: Hash

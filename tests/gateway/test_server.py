@@ -3,6 +3,7 @@
 import asyncio
 import os
 import subprocess
+from ipaddress import ip_network
 from pathlib import Path
 
 import pytest
@@ -107,6 +108,7 @@ def test_a_grant_expires_without_any_change_to_the_ledger(classroom: Classroom) 
     [
         ("127.0.0.1", [], "127.0.0.1"),
         ("10.0.0.2", ["1.1.1.1", "2.2.2.2, 3.3.3.3"], "3.3.3.3"),
+        ("10.0.0.3", ["1.1.1.1"], "10.0.0.3"),
         ("4.4.4.4", ["1.1.1.1"], "4.4.4.4"),
         ("::1", ["2001:db8::1:2"], "2001:db8::/64"),
         ("::1", ["::ffff:1.1.1.1"], "1.1.1.1"),
@@ -114,7 +116,7 @@ def test_a_grant_expires_without_any_change_to_the_ledger(classroom: Classroom) 
     ],
 )
 def test_clients_cannot_choose_their_address(peer: str, forwarded: list[str], address: str) -> None:
-    assert client_address(peer, forwarded) == address
+    assert client_address(peer, forwarded, [ip_network("10.0.0.2")]) == address
 
 
 def test_a_quota_refills_gradually_and_only_to_its_size() -> None:

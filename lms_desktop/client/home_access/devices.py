@@ -1,15 +1,18 @@
 """Add and remove a student's devices, sign in with one, and keep their pinned staff keys current."""
 
 import asyncio
+import contextlib
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from lms_desktop.client.courses.overrides import load_overrides
-from lms_desktop.client.errors import InvalidInputError, SignInError
+from lms_desktop.client.errors import ClientError, InvalidInputError, SignInError
 from lms_desktop.client.link import Link
 from lms_desktop.client.session import Person, Session, WriteResult
 from lms_desktop.client.signin import load_school
 from lms_desktop.i18n import _
+from lms_desktop.protocol.pairing import GetDeviceUse
 from lms_desktop.school.courses.courses import list_courses, list_staff_keys
 from lms_desktop.school.home_access.devices import (
     MAX_DEVICES,
@@ -35,6 +38,20 @@ GRANT_DAYS: Final = 180
 async def load_devices(session: Session, person: int) -> list[DeviceRow]:
     """Return a person's valid devices, newest first."""
     return await session.query(list_devices, person, await session.now_ms())
+
+
+async def load_last_use(session: Session, devices: Iterable[DeviceRow]) -> dict[bytes, int]:
+    """Return when the gateway last saw each browser, in Unix milliseconds by public key.
+
+    Unknown times are left out, as are all while the gateway's computer cannot be reached.
+    """
+    times: dict[bytes, int] = {}
+    if session.supports(GetDeviceUse):
+        with contextlib.suppress(ClientError):
+            for device in devices:
+                if used := await session.link.call(GetDeviceUse(device.public)):
+                    times[device.public] = used
+    return times
 
 
 async def build_grant(session: Session, device: DeviceKey, kind: DeviceKind, label: str) -> DeviceGrant:

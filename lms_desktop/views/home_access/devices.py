@@ -3,7 +3,7 @@
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.formatting import format_datetime, format_day, now_ms
-from lms_desktop.client.home_access.devices import load_devices, revoke_device
+from lms_desktop.client.home_access.devices import load_devices, load_last_use, revoke_device
 from lms_desktop.i18n import _
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRow
 from lms_desktop.views.screen.page import PageContext
@@ -24,10 +24,12 @@ class DevicesDialog(Dialog):
     def __init__(self, parent: QWidget, context: PageContext, person: int, name: str) -> None:
         is_own = person == context.session.person.number
         title = _("Your devices") if is_own else _("Devices of {name}").format(name=name)
-        super().__init__(parent, "devices", title, _("Close"), context.messages, width=640)
+        super().__init__(parent, "devices", title, _("Close"), context.messages, width=780)
         self.cancel_button.hide()
         self._session = context.session
         self._person = person
+        self._zone = context.zone
+        self._last_use: dict[bytes, int] = {}
         self.table: Table[DeviceRow] = Table(
             "devices.table",
             title,
@@ -38,6 +40,9 @@ class DevicesDialog(Dialog):
                     lambda row: format_datetime(row.timestamp, context.zone, now_ms()),
                     170,
                     key=lambda row: row.timestamp,
+                ),
+                Column(
+                    _("Last seen"), self._last_seen, 170, key=lambda row: self._last_use.get(row.public, 0)
                 ),
                 Column(
                     _("Expires"),
@@ -73,6 +78,16 @@ class DevicesDialog(Dialog):
         self.table.set_rows(devices)
         self._empty.setVisible(not devices)
         self._remove.setEnabled(self.table.selected_row() is not None)
+        self.tasks.start(self._load_last_use(devices), on_error=self.show_error)
+
+    async def _load_last_use(self, devices: list[DeviceRow]) -> None:
+        """A gateway that is switched off must not delay removing a device."""
+        self._last_use = await load_last_use(self._session, devices)
+        self.table.set_rows(await load_devices(self._session, self._person))
+
+    def _last_seen(self, device: DeviceRow) -> str:
+        used = self._last_use.get(device.public)
+        return format_datetime(used, self._zone, now_ms()) if used else _("Unknown")
 
     def _confirm_removal(self) -> None:
         device = self.table.selected_row()

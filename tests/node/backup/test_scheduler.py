@@ -29,6 +29,7 @@ from lms_desktop.protocol.local import (
     BackupState,
     CompletedBackup,
     ConfigureBackup,
+    ListBackups,
 )
 from tests.node.backup.test_last_backup import close_connections as close_connections
 from tests.node.backup.test_last_backup import machines_db
@@ -169,6 +170,7 @@ def test_doctor_warns_of_incomplete_or_same_disk_backup(
     now = int(time.time() * 1000)
     folder = f"{tmp_path.anchor}share"
     share, own = SimpleNamespace(mountpoint=folder), SimpleNamespace(mountpoint=tmp_path.anchor)
+    listed = [SimpleNamespace(problem="")]
 
     def findings(missing: int, *mounted: SimpleNamespace) -> list[str]:
         plans.save(
@@ -181,8 +183,8 @@ def test_doctor_warns_of_incomplete_or_same_disk_backup(
             ),
         )
 
-        async def call(_: object, timeout_s: float) -> BackupState:
-            return make_scheduler(tmp_path, now).state()
+        async def call(request: object, timeout_s: float) -> object:
+            return listed if isinstance(request, ListBackups) else make_scheduler(tmp_path, now).state()
 
         monkeypatch.setattr(psutil, "disk_partitions", lambda **_: mounted)
         link: Any = SimpleNamespace(data_dir=tmp_path, call=call)
@@ -192,6 +194,19 @@ def test_doctor_warns_of_incomplete_or_same_disk_backup(
     assert findings(0, own, share) == [f"ok: {age}"]
     assert findings(2, own, share) == [f"note: {age} 2 files are missing from it."]
     assert findings(0, own) == [f"note: {age} It is on the same disk as the original data."]
+    listed.clear()
+    assert findings(0, own, share) == ["fault: The backup folder has no usable backup."]
+
+
+def test_doctor_does_not_assume_that_another_computer_makes_backups(tmp_path: Path) -> None:
+    plans.save(tmp_path, BackupPlan(elsewhere=True))
+
+    async def call(_: object, timeout_s: float) -> BackupState:
+        return make_scheduler(tmp_path, at(9)).state()
+
+    link: Any = SimpleNamespace(call=call)
+    (finding,) = asyncio.run(node_checks.check_backup(link))
+    assert finding.what == "No computer has reported a backup in the last two days."
 
 
 def test_missed_backup_runs_at_next_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,6 +9,7 @@ from lms_desktop.client.courses.course import create_course, enrol
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.protocol.pairing import RecordDeviceUse
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.home_access.devices import get_device_pins
 from lms_desktop.system.os_account import OsAccount
@@ -71,11 +72,13 @@ def test_student_pairs_a_phone_and_an_administrator_removes_it(
     (row,) = run(admin.query(get_device_pins, person, device.public))
     assert course in {pin.owner for pin in StaffPins.parse(row.pins).keys}
 
+    run(admin.link.call(RecordDeviceUse((device.public,))))
     visit(ines, Route("people", item=person))
     ines.choose_row_action("people.devices")
     ines.wait_for_text("resets their keys")
     table = ines.find("devices.table")
     ines.wait_until(lambda: table.rows.rows)
+    ines.wait_until(lambda: ":" in table.model().index(0, 2).data())  # the time of its last use
     table.select(device.public)
     ines.press("devices.remove")
     ines.press("devices.remove_ask.ok", settle=False)
