@@ -71,8 +71,8 @@ FAULTS = {
     "rubric edit grades unseen work": (
         "client/grading/grades.py",
         "e2e/grading/test_rubrics.py::test_a_rubric_edit_does_not_move_a_grade_to_a_newer_version",
-        "graded = row.with_choice(row.saved_choice)",
-        "graded = row",
+        "graded = _with_graded_script(row.with_choice(row.saved_choice))",
+        "graded = _with_graded_script(row)",
     ),
     "year end misses first drafts": (
         "school/courses/year_end.py",
@@ -189,6 +189,11 @@ FAULTS = {
 }
 
 
+def test_every_fault_matches_its_source() -> None:
+    for name, (module, _test, old, _new) in FAULTS.items():
+        assert old in (ROOT / "lms_desktop" / module).read_text("utf-8"), name
+
+
 @pytest.mark.slow
 @pytest.mark.real_subprocesses
 @pytest.mark.parametrize(("module", "test", "old", "new"), FAULTS.values(), ids=list(FAULTS))
@@ -198,7 +203,6 @@ def test_fault_is_detected(tmp_path: Path, module: str, test: str, old: str, new
     shutil.copy(ROOT / "pyproject.toml", tmp_path)
     path = tmp_path / "lms_desktop" / module
     source = path.read_text("utf-8")
-    assert old in source
     path.write_text(source.replace(old, new, 1), "utf-8")
     result = subprocess.run(
         [sys.executable, "-m", "pytest", "-xq", "--tb=line", f"tests/{test}"],
