@@ -398,6 +398,12 @@ def test_an_image_that_a_page_shows_is_not_listed_as_a_draft(tmp_path: Path, tag
     assert outline(read_source(folder, tmp_path, "lesson").model) == "Lesson"
 
 
+@pytest.mark.parametrize("name", ["الحلول", "उत्तर कुंजी", "Majibu"])
+def test_an_unselected_file_is_a_draft_in_any_language(tmp_path: Path, name: str) -> None:
+    folder = pack(tmp_path / "course", {f"{name}.md": "x = 4", "Lesson.md": "Solve it."})
+    assert f"[{name}]" in outline(read_source(folder, tmp_path, "lesson").model)
+
+
 def test_only_the_selected_files_of_a_folder_are_published(tmp_path: Path) -> None:
     names = ("Gabarito.md", "Acids/Lab/Solutions.md", "Acids/Soluciones.md", "Bases/Notes.md")
     model = read_source(pack(tmp_path / "course", dict.fromkeys(names, "x = 4")), tmp_path, "solutions").model

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.extensions import find_queued_override, set_exemption
 from lms_desktop.client.courses.terms import load_terms
@@ -17,6 +18,7 @@ from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreac
 from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
+from lms_desktop.client.gradebook.settings import fold_scale_label
 from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_WRITES
 from lms_desktop.client.grading.grades import GradingRow, load_grading_list, save_grade_draft
 from lms_desktop.client.grading.points import format_points, parse_points
@@ -66,13 +68,13 @@ def mark_text(mark: GradeMark) -> str:
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
     """Read points, Complete, Incomplete, EX or a blank. An override takes a percentage or scale grade."""
     item = book.columns[column]
-    text = text.strip()
+    text = plain_digits(text).strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
     if not book.can_edit(item):
         return edit._replace(error=_("You cannot change this column."))
     if item.is_override:
         for step in book.scheme.scale:
-            if step.label.casefold() == text.casefold():
+            if fold_scale_label(step.label) == fold_scale_label(text):
                 return edit._replace(mark=GradeMark(step.minimum))
         text = text.removesuffix("%")
     elif text.upper() == EXEMPT_MARKER:

@@ -46,6 +46,11 @@ SCALE_PRESETS = {
 }
 
 
+def fold_scale_label(label: str) -> str:
+    """Return the form in which grades on a scale are compared: "4,5" is "4.5", in any digits."""
+    return plain_digits(label).replace(",", ".").casefold()
+
+
 def parse_percent(text: str) -> int:
     """Parse "12,5 %" into hundredths. Blank is 0. Raises InvalidInputError unless it is from 0 to 100."""
     try:
@@ -65,7 +70,7 @@ def parse_scale(text: str) -> tuple[ScaleStep, ...]:
     """
     steps: list[ScaleStep] = []
     for line in filter(None, map(str.strip, text.splitlines())):
-        match = re.fullmatch(rf"(.{{1,{MAX_LABEL_LENGTH}}}?)\s+([\d.,]+)\s*%?", line)
+        match = re.fullmatch(rf"(.{{1,{MAX_LABEL_LENGTH}}}?)\s+([\d.,\u060c\u066b]+)\s*[%\u066a]?", line)
         if match is None:
             raise InvalidInputError(
                 _("“{text}” is not a valid line of the grading scale.").format(text=line),
@@ -73,7 +78,8 @@ def parse_scale(text: str) -> tuple[ScaleStep, ...]:
             )
         new = ScaleStep(match[1], parse_percent(match[2]))
         if any(
-            new.label.casefold() == step.label.casefold() or new.minimum == step.minimum for step in steps
+            fold_scale_label(new.label) == fold_scale_label(step.label) or new.minimum == step.minimum
+            for step in steps
         ):
             raise InvalidInputError(
                 _("“{text}” repeats a grade or percentage of the grading scale.").format(text=line)
