@@ -28,6 +28,25 @@ _SYMBOLS: Final = str.maketrans(
     }
 )
 _OTHER_SPELLINGS: Final = {"-->": "->", "<--": "<-", "==>": "=>", "<==": "<=", "=/=": "!=", "+-": "+/-"}
+_LOOKALIKES: Final = str.maketrans(
+    {
+        **dict.fromkeys("\N{ACUTE ACCENT}`", "'"),
+        "\N{MASCULINE ORDINAL INDICATOR}": "°",
+        "\N{ARABIC LETTER FARSI YEH}": "\N{ARABIC LETTER YEH}",
+        "\N{ARABIC LETTER KEHEH}": "\N{ARABIC LETTER KAF}",
+        "\N{DEVANAGARI SIGN VISARGA}": ":",
+        "\N{DEVANAGARI DANDA}": "|",
+        # Devanagari vowels that are typed stroke by stroke, as on a typewriter
+        "आ": "\u0905\u093e",
+        "ऐ": "\u090f\u0947",
+        "ऑ": "\u0905\u093e\u0945",
+        "ओ": "\u0905\u093e\u0947",
+        "औ": "\u0905\u093e\u0948",
+        "\N{DEVANAGARI VOWEL SIGN CANDRA O}": "\u093e\u0945",
+        "\N{DEVANAGARI VOWEL SIGN O}": "\u093e\u0947",
+        "\N{DEVANAGARI VOWEL SIGN AU}": "\u093e\u0948",
+    }
+)
 _EXPONENT: Final = re.compile(r" ?\^ ?(?:\{([^{}]*)\}|(\d*[-+]$|[-+]?\d+|[^\W\d]))")
 _SIMPLE_INDEX: Final = re.compile(r"(?<=[^\W\d]|\))_(?=\d|\w\b)")
 
@@ -74,6 +93,11 @@ def ungrouped_spelling(text: str) -> str:
     """
     spelled = re.sub(r"(?<=[_^])[({]([^(){}]*)[)}]", r"\1", keyboard_spelling(text))
     return re.sub(r"(?<=\D)_", "", spelled)
+
+
+def lookalike_spelling(text: str) -> str:
+    """Like `keyboard_spelling`, but also equate characters that look the same, as in `90°` and `90º`."""
+    return keyboard_spelling(text.translate(_LOOKALIKES))
 
 
 def _compatibility_tag(character: str) -> str:

@@ -6,12 +6,13 @@ Both a point and a comma can be the decimal separator. The locale decides only w
 
 import re
 import unicodedata
+from collections.abc import Sequence
 from decimal import ROUND_DOWN, ROUND_HALF_UP, Context, Decimal
 from fractions import Fraction
 from typing import Final, NamedTuple
 
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
-from lms_desktop.locales import NO_LOCALE, Locale
+from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE, Locale
 from lms_desktop.text.folding import fold_digits
 
 SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
@@ -27,11 +28,18 @@ _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _ARABIC_SIGNS: Final = str.maketrans(
     {"\N{ARABIC THOUSANDS SEPARATOR}": "'", "\N{ARABIC COMMA}": ",", "\N{ARABIC PERCENT SIGN}": "%"}
 )
+_ARABIC_GROUPS: Final = re.compile(
+    r"(?<![\d.,\u066b])\d{1,3}(?:(?:\u066c\d{3})+(?!\d)|(?:[.,\u060c]\d{3})+(?=\u066b))"
+)
+"""Thousands in any locale: they have the Arabic thousands separator, or precede the Arabic decimal one."""
+_APOSTROPHE: Final = re.compile(r"(?<=\d)['’](?=\d{3})")
+"""It separates thousands in Switzerland, but decimals in Spain and millions in Colombia and Mexico."""
 _AMBIGUOUS: Final = re.compile(r"[1-9]\d{0,2}(?P<separator>[.,])\d{3}")
 _COMMA_GROUPS: Final = re.compile(r"([1-9]\d{0,2}(,\d{3})+|[1-9]\d?(,\d\d)+,\d{3})(\.\d*)?")
 """Thousands, or India's lakhs and crores."""
 _POINT_GROUPS: Final = re.compile(r"[1-9]\d{0,2}(\.\d{3})+(,\d*)?")
-_PREFIXED: Final = re.compile(r"(?P<sign>-?)(?P<prefix>[^-+\d ]+?) ?(?P<number>[-+]? ?[.,]?\d.*)")
+_PREFIXED: Final = re.compile(r"(?P<sign>-?)(?P<prefix>[$€£¥]|[^-+\d ,]+) ?(?P<number>[-+]? ?[.,]?\d.*)")
+"""A point ends an abbreviation, as in `S/.12` and `Rs.12`. After the listed signs it starts the decimals."""
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
 _MANTISSA: Final = re.compile(
     rf"(?<![\d.,])(\d)[.,](?=\d{{3}} ?(?:[eE][-+−]?\d|[xX×*·⋅] ?(?:{_POWER}|10[⁰¹²³⁴-⁹⁻⁺])))"
@@ -72,15 +80,24 @@ def plain_digits(text: str, locale: Locale = NO_LOCALE) -> str:
 
 
 def normalise_numbers(text: str, locale: Locale) -> str:
-    """Return `plain_digits`, with the locale's decimal separator in scientific notation."""
-    text = plain_digits(text, locale)
-    return _MANTISSA.sub(rf"\1{locale.decimal}", text) if locale.tag else text
+    """Return `plain_digits`, with the locale's decimal separator in scientific notation.
+
+    An apostrophe that is not the locale's thousands separator becomes a prime, which is not part of a number.
+    """
+    if not text.isascii():
+        text = _ARABIC_GROUPS.sub(lambda groups: re.sub(r"\D", "", groups[0]), fold_digits(text))
+        text = plain_digits(text, locale)
+    if not locale.tag:
+        return text
+    text = _APOSTROPHE.sub("'" if locale.group in "'’" else "\N{PRIME}", text)
+    return _MANTISSA.sub(rf"\1{locale.decimal}", text)
 
 
 def ambiguous_separators(text: str) -> list[str]:
     """Return the separators whose meaning depends on the locale: "." for `25.000`, and none for `2.5`."""
     text = plain_digits(text.replace("\N{ARABIC DECIMAL SEPARATOR}", ""))
-    matches = map(_AMBIGUOUS.fullmatch, re.findall(_DECIMAL, _MANTISSA.sub("", text)))
+    numbers = re.findall(_DECIMAL, _MANTISSA.sub("", text))
+    matches = (_AMBIGUOUS.fullmatch(number.rstrip(".,")) for number in numbers)
     return sorted({match["separator"] for match in matches if match})
 
 
@@ -99,24 +116,28 @@ def localise_numbers(text: str, locale: Locale) -> str:
     """Rewrite the numbers of an answer key, so that they have the same values when read in `locale`."""
 
     def rewrite(number: re.Match[str]) -> str:
-        is_decimal = number[0].count(".") == 1 and "," not in number[0]
-        return number[0].replace(".", locale.decimal) if is_decimal else number[0]
+        plain = _plain_decimal(number[0], DECIMAL_COMMA)
+        has_separator = re.search(r"[.,']\d", number[0])
+        return plain.replace(".", locale.decimal) if has_separator and plain.count(".") <= 1 else number[0]
 
-    return re.sub(_DECIMAL, rewrite, text)
+    if locale == NO_LOCALE:
+        return text
+    return re.sub(_DECIMAL, rewrite, _APOSTROPHE.sub("'", text))
 
 
-def parse_quantity(text: str, locale: Locale = NO_LOCALE) -> Quantity | None:
+def parse_quantity(text: str, locale: Locale = NO_LOCALE, units: Sequence[str] = ()) -> Quantity | None:
     """Read a number with an optional unit, or return None.
 
     Args:
         text: What was typed. Either a point or a comma may be the decimal separator.
         locale: "1,500" and "1.500" are 1500 if they have its thousands separator, and otherwise 1.5.
+        units: The accepted ones. In a course with a locale they may precede the number, as in "Rs. 12".
     """
     text = normalise_numbers(text, locale)
     text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
     text = LEADING_NAME.sub("", " ".join(text.translate(_SIGNS).split()))
     text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(SUPERSCRIPTS), text)
-    text = _move_prefix(text, locale)
+    text = _move_prefix(text, locale, units)
     if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
         return None
     whole = match["whole"]
@@ -135,13 +156,14 @@ def parse_quantity(text: str, locale: Locale = NO_LOCALE) -> Quantity | None:
     return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "", figures)
 
 
-def _move_prefix(text: str, locale: Locale) -> str:
+def _move_prefix(text: str, locale: Locale, units: Sequence[str]) -> str:
     """Put a leading currency or percent sign, such as that of "R$ 12", after the number."""
     match = _PREFIXED.fullmatch(text)
     if match is None:
         return text
     prefix = match["prefix"]
-    if unicodedata.category(prefix[-1]) == "Sc" or prefix in ("%", fold_digits(locale.currency)):
+    signs = ("%", locale.currency, *units) if locale.tag else ("%",)
+    if unicodedata.category(prefix[-1]) == "Sc" or prefix in map(fold_digits, signs):
         return f"{match['sign']}{match['number']} {prefix}"
     return text
 
@@ -155,6 +177,9 @@ def _count_figures(digits: str) -> range:
 
 def _plain_decimal(text: str, locale: Locale) -> str:
     """Remove thousands separators, and make the decimal separator a point."""
+    bare = _AMBIGUOUS.fullmatch(text.rstrip(".,"))
+    if locale.tag and bare and (bare["separator"], text[-1]) != (locale.group, locale.decimal):
+        text = bare[0]  # Punctuation after a number does not change how it is read.
     if _AMBIGUOUS.fullmatch(text):
         text = text.replace(locale.group, "")
     elif _COMMA_GROUPS.fullmatch(text):

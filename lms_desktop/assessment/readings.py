@@ -101,7 +101,7 @@ def _read_number(text: str, field: AnswerField, locale: Locale) -> Reading:
 def _describe_number(text: str, field: AnswerField, locale: Locale) -> Reading:
     if not text.strip():
         return Reading(_("Enter a number and its unit.") if field.has_unit else _("Enter a number."))
-    typed = parse_quantity(text, locale)
+    typed = parse_quantity(text, locale, field.units)
     if typed is None:
         return Reading(_("This is not a number. Write it like 1.5, 3/2 or 3x10^8."), True)
     quantity = accepted_quantity(typed, field)

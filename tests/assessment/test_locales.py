@@ -10,11 +10,12 @@ from lms_desktop.assessment.numbers import delocalise_numbers, localise_numbers,
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.readings import read_input
 from lms_desktop.assessment.types.algebraic import Algebraic
-from lms_desktop.assessment.types.base import FULL_CREDIT, ItemBody, WeightedAnswer
+from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError, ItemBody, WeightedAnswer
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.settings import parse_scale
 from lms_desktop.client.grading.points import parse_points, parse_points_adjustment
 from lms_desktop.locales import LocaleTag, all_locales, get_locale
 from lms_desktop.tutor.checking.findings import StepResult
@@ -40,6 +41,13 @@ def credit(body: ItemBody, typed: str, tag: str = "") -> Fraction | None:
         ("es_ES", "0.125", "0.125"),
         ("es_ES", "1.234,5", "1234.5"),
         ("es_ES", "1/1.000", "0.001"),
+        ("es_ES", "3,142.", "3.142"),
+        ("es_ES", "25.000.", "25000"),
+        ("es_MX", "25.000,", "25"),
+        ("es_MX", "25,000.", "25000"),
+        ("de_CH", "3'142", "3142"),
+        ("ar_TN", "١,٥٠٠٫٢٥٠", "1500.25"),
+        ("ar_KW", "١.٥٠٠٫٢٥٠", "1500.25"),
         ("ar_EG", "١٫٥", "1.5"),
         ("ar_EG", "١،٥", "1.5"),
         ("ar_EG", "١٬٥٠٠٫٢٥", "1500.25"),
@@ -73,12 +81,43 @@ def test_scientific_notation_has_no_thousands(tag: str, typed: str) -> None:
         ("pt_BR", "R$ 12", "R$"),
         ("pt_BR", "R$12,00", "R$"),
         ("es_PE", "S/ 12", "S/"),
+        ("es_PE", "S/.12", "S/."),
+        ("es_PY", "Gs.12", "Gs."),
+        ("hi_IN", "Rs. 12", "Rs."),
+        ("hi_IN", "रु.१२", "रु."),
         ("ar_EG", "١٢ مـتر\u200f", "متر"),
     ],
 )
 def test_units_and_currencies_count_only_if_they_are_declared(tag: str, typed: str, unit: str) -> None:
     assert credit(Numeric((NumericAnswer("12"),), (NumericUnit(unit),)), typed, tag) == 1
     assert credit(Numeric((NumericAnswer("12"),)), typed, tag) is None
+
+
+@pytest.mark.parametrize(
+    ("tag", "typed", "sign"),
+    [
+        ("es_PE", "S/.12", "S/"),
+        ("es_GT", "Q.12", "Q"),
+        ("hi_IN", "₹.12", "₹"),
+        ("es_ES", "3'142", "€"),
+        ("es_ES", "3’142", "€"),
+        ("es_CO", "1'500.000", "$"),
+        ("es_MX", "1'500,000", "$"),
+    ],
+)
+def test_a_separator_with_another_local_meaning_needs_review(tag: str, typed: str, sign: str) -> None:
+    body = Numeric((NumericAnswer("12"),), (NumericUnit(sign),))
+    assert credit(body, typed, tag) is None
+    assert read_input(typed, body.fields()[0], get_locale(tag)).is_unreadable
+
+
+def test_cents_need_no_leading_zero() -> None:
+    assert credit(Numeric((NumericAnswer("0.5"),), (NumericUnit("$"),)), "$.50", "en_US") == 1
+
+
+def test_an_invisible_unit_cannot_scale_bare_numbers() -> None:
+    with pytest.raises(InvalidItemError):
+        Numeric((NumericAnswer("12"),), (NumericUnit("\u200f", "100"),)).validate("")
 
 
 @pytest.mark.parametrize("typed", ["25%", "٢٥٪", "٪٢٥", "२५ %"])
@@ -122,6 +161,8 @@ def test_a_key_keeps_its_value_in_every_locale() -> None:
             shown = localise_numbers(key, locale)
             assert parse_quantity(shown, locale) == parse_quantity(key)
             assert delocalise_numbers(shown, locale) == key
+        for key in ("1'500", "1’500.125", "1,500.", "1,500.25", "1,5"):
+            assert parse_quantity(localise_numbers(key, locale), locale) == parse_quantity(key)
     assert delocalise_numbers("6.022e23 25.000", get_locale("es_ES")) == "6.022e23 25000"
 
 
@@ -146,12 +187,28 @@ def test_the_table_of_locales_matches_babel() -> None:
         ("مدرسة", "مدرسه", 0, 1),
         ("مستشفى", "مستشفي", 0, 1),
         ("ज़मीन", "जमीन", 0, 1),
+        ("3,5", "٣٫٥", 1, 1),
+        ("3.5", "٣٫٥", 1, 1),
+        ("٣٫٥", "3,5", 1, 1),
+        ("لماذا؟", "لماذا?", 1, 1),
+        ("أ؛ ب", "أ; ب", 1, 1),
+        ("مسؤول", "مسئول", 0, 1),
+        ("شيء", "شئ", 0, 1),
+        ("ؤ", "ق", 0, 0),
+        ("दुःख", "दु:ख", None, None),
+        ("पानी।", "पानी|", None, None),
+        ("आम", "\u0905\u093eम", None, None),
+        ("मोर", "म\u093e\u0947र", None, None),
+        ("90°", "90º", None, None),
+        ("d'água", "d´água", None, None),
+        ("كبير", "\u06a9ب\u06ccر", None, 1),
+        ("ión Ca²⁺", "ion Ca2+", 0, None),
         ("दिन", "दान", 0, 0),
         ("a ≠ b", "a = b", 0, 0),
         ("10²", "102", 0, 0),
     ],
 )
-def test_short_answers(key: str, typed: str, strict: int, lenient: int) -> None:
+def test_short_answers(key: str, typed: str, strict: int | None, lenient: int | None) -> None:
     answers = (WeightedAnswer(key, FULL_CREDIT),)
     assert credit(ShortAnswer(answers), typed) == strict
     assert credit(ShortAnswer(answers, ignore_accents=True), typed) == lenient
@@ -161,6 +218,10 @@ def test_ignoring_accents_keeps_case_and_listed_spellings() -> None:
     answers = (WeightedAnswer("Perú", FULL_CREDIT), WeightedAnswer("Péru", 0))
     body = ShortAnswer(answers, case_sensitive=True, ignore_accents=True)
     assert [credit(body, typed) for typed in ("Peru", "peru", "Péru")] == [1, 0, 0]
+
+
+def test_a_grading_scale_takes_arabic_signs() -> None:
+    assert [step.minimum for step in parse_scale("جيد جدا ٨٧٫٥٪\nضعيف ٠")] == [8750, 0]
 
 
 def test_points_take_any_digits_but_nothing_ambiguous() -> None:

@@ -173,7 +173,7 @@ class Numeric(ItemBody, tag="numeric"):
         require_correct_answer(answer.credit for answer in self.answers)
         for answer in self.answers:
             answer.validate()
-        if not all(unit.name.strip() for unit in self.units):
+        if not all(normalise_unit(unit.name) for unit in self.units):
             raise InvalidItemError(
                 _("The unit has no accepted spelling"),
                 hint=_("List how students may write it, such as “m, metres”, or choose “No unit”."),
@@ -192,10 +192,11 @@ class Numeric(ItemBody, tag="numeric"):
     def evaluate(self, response: Response) -> Evaluation:
         if not response.value().strip():
             return Evaluation(Fraction(0))
-        typed = parse_quantity(response.value(), response.number_locale)
+        (field,) = self.fields()
+        typed = parse_quantity(response.value(), response.number_locale, field.units)
         if typed is None:
             return needs_review(_("The answer cannot be read as a number."))
-        quantity = accepted_quantity(typed, self.fields()[0])
+        quantity = accepted_quantity(typed, field)
         if quantity is None and typed.unit == PERCENT:
             return needs_review(_("The question does not say how to read a percent sign."))
         if quantity is None:

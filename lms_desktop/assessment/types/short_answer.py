@@ -6,7 +6,12 @@ from collections.abc import Callable
 from fractions import Fraction
 from typing import Annotated, Final
 
-from lms_desktop.assessment.keyboard import keyboard_spelling, loose_spelling, ungrouped_spelling
+from lms_desktop.assessment.keyboard import (
+    keyboard_spelling,
+    lookalike_spelling,
+    loose_spelling,
+    ungrouped_spelling,
+)
 from lms_desktop.assessment.numbers import plain_digits
 from lms_desktop.assessment.prompts import (
     MAX_ANSWER_LENGTH,
@@ -24,12 +29,17 @@ from lms_desktop.assessment.types.base import (
     require_correct_answer,
 )
 from lms_desktop.i18n import N_, _
+from lms_desktop.locales import DECIMAL_COMMA, NO_LOCALE, Locale
 from lms_desktop.text.folding import fold_accents
 from lms_desktop.wire import Since
 
-_TYPOGRAPHY: Final = str.maketrans("‘’“”−–", "''\"\"--")
+_TYPOGRAPHY: Final = str.maketrans("‘’“”−–\N{ARABIC QUESTION MARK}\N{ARABIC SEMICOLON}", "''\"\"--?;")
+_SEATED_HAMZA: Final = re.compile("[\u0624\u0626]|\u064a\u0652?\u0621")
+"""A hamza on waw or yeh, or after yeh. Countries differ in which of them a word takes."""
 _OPERATOR: Final = r"[-+*/^=<>±×÷·%&|:;()\[\]{}←-⋿]|!="  # The range has Unicode's arrows and operators.
 _OPERATOR_SPACE: Final = re.compile(rf" ?({_OPERATOR}) ?")
+
+_Spelling = Callable[[str], str]
 
 
 class ShortAnswer(ItemBody, tag="short_answer"):
@@ -62,11 +72,9 @@ class ShortAnswer(ItemBody, tag="short_answer"):
             return Evaluation(Fraction(0))
         answer = self._first_match(typed, str)
         if answer is None or len(self.literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
-            answer = self._first_match(
-                typed, _unaccented_spelling if self.ignore_accents else keyboard_spelling
-            )
-            for spell in (loose_spelling, ungrouped_spelling):
-                similar = self._first_match(typed, spell)
+            answer = self._first_match(typed, *self._spellings(keyboard_spelling))
+            for spell in (loose_spelling, ungrouped_spelling, lookalike_spelling):
+                similar = self._first_match(typed, *self._spellings(spell))
                 if similar is not None and similar.credit > (answer.credit if answer else 0):
                     reason = _("It differs from “{answer}” only in how its symbols are written.")
                     return needs_review(reason.format(answer=similar.text))
@@ -80,16 +88,27 @@ class ShortAnswer(ItemBody, tag="short_answer"):
     def solution(self) -> tuple[str, ...]:
         return ("*".join(self.literals(max(self.answers, key=lambda answer: answer.credit).text)),)
 
-    def _first_match(self, typed: str, spell: Callable[[str], str]) -> WeightedAnswer | None:
-        """Return the first answer that matches as it is written, or after `spell` has rewritten both."""
-        typed = _tidy(typed)
+    def _spellings(self, spell: _Spelling) -> tuple[_Spelling, ...]:
+        if not self.ignore_accents:
+            return (spell,)
+        return (
+            lambda text: fold_accents(spell(text)),
+            lambda text: fold_accents(_SEATED_HAMZA.sub("\N{ARABIC LETTER HAMZA}", spell(text))),
+        )
+
+    def _first_match(self, typed: str, *spellings: _Spelling) -> WeightedAnswer | None:
+        """Return the first answer that matches as it is written, or after a spelling has rewritten both."""
         for answer in self.answers:
-            literals = self.literals(_tidy(answer.text))
-            is_ascii = typed.isascii() and answer.text.isascii()  # In code, `a_1` is not `a1`.
-            if self._accepts(literals, typed):
-                return answer
-            if not is_ascii and self._accepts(list(map(spell, literals)), spell(typed)):
-                return answer
+            is_point_or_comma = "\N{ARABIC DECIMAL SEPARATOR}" in typed + answer.text
+            for locale in (NO_LOCALE, DECIMAL_COMMA) if is_point_or_comma else (NO_LOCALE,):
+                text = _tidy(typed, locale)
+                literals = self.literals(_tidy(answer.text, locale))
+                if self._accepts(literals, text):
+                    return answer
+                if text.isascii() and answer.text.isascii():  # In code, `a_1` is not `a1`.
+                    continue
+                if any(self._accepts(list(map(spell, literals)), spell(text)) for spell in spellings):
+                    return answer
         return None
 
     def _accepts(self, literals: list[str], typed: str) -> bool:
@@ -109,12 +128,8 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         return [part.replace(r"\*", "*") for part in re.split(r"(?<!\\)\*", pattern)]
 
 
-def _unaccented_spelling(text: str) -> str:
-    return fold_accents(keyboard_spelling(text))
-
-
-def _tidy(text: str) -> str:
-    text = plain_digits(text).replace("\N{ARABIC TATWEEL}", "")
+def _tidy(text: str, locale: Locale = NO_LOCALE) -> str:
+    text = plain_digits(text, locale).replace("\N{ARABIC TATWEEL}", "")
     return " ".join(unicodedata.normalize("NFC", text).translate(_TYPOGRAPHY).split())
 
 

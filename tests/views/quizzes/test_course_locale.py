@@ -1,14 +1,14 @@
 """A course's language and region, from its settings to its grades, in English windows."""
 
 from collections.abc import Callable
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, patch
 
 import pytest
 
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizKey, QuizSettings, QuizSlot
-from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer, NumericUnit
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import get_course, list_courses
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -121,6 +121,23 @@ def test_an_author_types_and_sees_the_key_in_the_locale(omar: Actor) -> None:
     assert dialog.item() == item
     omar.type("item_dialog.answers.1.value", "25.000")
     assert dialog.item().body == QUESTION.body
+
+
+def test_spellings_of_a_unit_are_split_at_arabic_commas(omar: Actor) -> None:
+    item = QuizItem("?", Numeric((NumericAnswer("3"),), (NumericUnit("m"),)))
+    dialog = ItemDialog(omar.page, omar.page.context, first_course(omar).course, item, "m", AsyncMock(), ())
+    dialog.open()
+    omar.find("item_dialog.units.1.name").setText("م، متر،\u200f")
+    assert dialog.item().body.fields()[0].units == ("م", "متر")
+
+
+def test_a_school_on_the_first_rules_edits_courses_without_a_locale(omar: Actor) -> None:
+    with patch.object(omar.window.session, "rules_version", 1):
+        dialog = choose_locale(omar, "")
+        assert dialog.language.isHidden()
+        dialog.title.setText("Física")
+        confirm(omar, "course_dialog")
+    assert first_course(omar).content.title == "Física"
 
 
 def test_staff_are_told_of_unsupported_and_unknown_languages(omar: Actor) -> None:

@@ -8,7 +8,7 @@ from functools import partial
 from msgspec.structs import replace
 from PySide6.QtWidgets import QLabel, QSizePolicy
 
-from lms_desktop.assessment.numbers import format_number
+from lms_desktop.assessment.numbers import format_number, normalise_unit
 from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
 from lms_desktop.assessment.readings import read_input, with_separator_notes
 from lms_desktop.assessment.types.base import FULL_CREDIT, InvalidItemError
@@ -100,7 +100,9 @@ class _UnitRows(RowsEditor):
         """Never empty, so that a unit without spellings fails validation."""
         units = []
         for row in super().value():
-            names = [name.strip() for name in re.split("[,\N{ARABIC COMMA}]", row.name) if name.strip()]
+            names = [
+                name.strip() for name in re.split("[,\N{ARABIC COMMA}]", row.name) if normalise_unit(name)
+            ]
             units += [NumericUnit(name, row.multiplier) for name in names or [""]]
         return tuple(units) or (NumericUnit(""),)
 
