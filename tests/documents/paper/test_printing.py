@@ -27,6 +27,7 @@ from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.matching import Matching, MatchingPair
 from lms_desktop.assessment.types.multiple_choice import MultipleChoice
+from lms_desktop.assessment.types.numeric import Numeric, NumericAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.documents.paper.printing import (
     CopyToPrint,
@@ -222,6 +223,12 @@ def test_pages_name_their_student_and_hide_the_key(every_type: PrintedTest) -> N
     assert not any("Amélie" in text for text in texts[count:])
     assert all(item.text[:14] in " ".join(texts[count:]) for item in ITEMS.values())
     assert not re.search("SECRET|Lisbon", " ".join(texts))
+
+
+def test_the_key_has_the_decimal_separator_of_the_course() -> None:
+    key = quiz_of(QuizItem("π", Numeric((NumericAnswer("3.142", "0.001"),))))
+    test = asyncio.run(print_quiz("Pi", PrintOptions(), COPIES[:1], key, locale=get_locale("es_ES")))
+    assert "3,142 ± 0,001" in page_texts(test.answer_key)[0]
 
 
 def test_marking_the_keys_letters_earns_full_marks(every_type: PrintedTest) -> None:

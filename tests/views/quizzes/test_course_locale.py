@@ -125,7 +125,10 @@ def test_an_author_types_and_sees_the_key_in_the_locale(omar: Actor) -> None:
 
 def test_spellings_of_a_unit_are_split_at_arabic_commas(omar: Actor) -> None:
     item = QuizItem("?", Numeric((NumericAnswer("3"),), (NumericUnit("m"),)))
-    dialog = ItemDialog(omar.page, omar.page.context, first_course(omar).course, item, "m", AsyncMock(), ())
+    row = first_course(omar)
+    dialog = ItemDialog(
+        omar.page, omar.page.context, row.course, item, "m", AsyncMock(), (), locale=row.locale
+    )
     dialog.open()
     omar.find("item_dialog.units.1.name").setText("م، متر،\u200f")
     assert dialog.item().body.fields()[0].units == ("م", "متر")

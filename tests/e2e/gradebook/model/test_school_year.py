@@ -86,6 +86,19 @@ def test_numbers_are_reread_only_after_a_preview(state: SchoolYear) -> None:
         state.check(everything=True)
 
 
+@pytest.mark.slow
+def test_a_reread_grade_follows_its_student_to_a_course_of_another_region(state: SchoolYear) -> None:
+    state.start(Scheme())
+    state.change_locale("mia", "es_ES", accepted=True)
+    state.answer_ambiguously("mia", release=True)
+    state.change_locale("mia", "es_MX", accepted=True)
+    state.release("mia", "quiz")
+    state.copy_course("mia", shift=False)
+    state.change_locale("mia", "es_ES", accepted=True)
+    state.transfer_grades("mia")
+    state.check(everything=True)
+
+
 def test_scripts_count_once_they_are_decided_and_are_never_late_or_missing(state: SchoolYear) -> None:
     state.start(Scheme())
     state.mark_absent("yusuf", "test")
