@@ -17,7 +17,7 @@ from lms_desktop.client.encryption import (
     QuestionContent,
     SubmissionContent,
 )
-from lms_desktop.client.errors import UpdateRequiredError
+from lms_desktop.client.errors import CannotDecryptError, UpdateRequiredError
 from lms_desktop.client.files.download import safe_relative_paths
 from lms_desktop.client.gradebook.explanation import format_percent
 from lms_desktop.client.grading.grades import open_submission
@@ -92,8 +92,24 @@ async def _grade(export: StudentCourseExport, item: PersonalItem[GradeContent], 
                 score = format_criterion_score(criterion, selection.score(criterion))
                 chosen = (level.text for level in selection.chosen_items(criterion))
                 entry.add(criterion.title, score, *chosen, selection.comment)
-    if grade.returned is not None:
-        await export.add_files(entry, await open_returned_files(export.session, grade.returned))
+    await _add_returned_files(export, item, entry)
+
+
+async def _add_returned_files(
+    export: StudentCourseExport, item: PersonalItem[GradeContent], entry: ArchiveEntry
+) -> None:
+    """Only the newest grade and the newest released one have files. Earlier files may be a classmate's."""
+    returned = item.content.returned
+    if returned is None:
+        return
+    versions = export.current(GradeContent, item.row.assignment)
+    released = [version for version in versions if version.row.student_key is not None]
+    newest = versions[-1:] + released[-1:]
+    kept = {file for version in newest if version.content.returned for file in version.content.returned.files}
+    if item in newest:
+        await export.add_files(entry, await open_returned_files(export.session, returned))
+    elif not kept.issuperset(returned.files):
+        raise CannotDecryptError(_("Returned files that were later removed or replaced are left out."))
 
 
 async def _text(

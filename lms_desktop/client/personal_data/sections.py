@@ -21,7 +21,7 @@ from lms_desktop.client.tutor.conversations import (
 )
 from lms_desktop.client.workspaces.state import WorkspaceState
 from lms_desktop.i18n import _
-from lms_desktop.school.audit.personal_data import list_personal_scans
+from lms_desktop.school.audit.personal_data import list_overrides_before_key, list_personal_scans
 from lms_desktop.school.courses.announcements import list_announcements
 from lms_desktop.school.courses.assignments import AssignmentRow
 from lms_desktop.school.courses.materials import list_materials
@@ -64,6 +64,11 @@ async def export_overrides(export: StudentCourseExport) -> None:
         entry.add(_("Extension"), export.time(content.until), content.extension_reason)
         entry.add(_("Status"), _("Exempt") if content.exempt else "", content.exemption_reason)
         entry.add(_("Status"), _("Resubmission requested") if content.resubmit else "")
+    # Only decryption tells whose an override is, and staff reissue only those that are still in effect.
+    if export.is_own and await export.session.query(list_overrides_before_key, export.student, export.course):
+        raise CannotDecryptError(
+            _("Some from before your latest invitation may be missing. An instructor can export them.")
+        )
 
 
 async def export_tutor(export: StudentCourseExport) -> None:
@@ -151,7 +156,8 @@ async def export_course_content(export: StudentCourseExport) -> None:
             entry = export.chapter.add_entry(_("Materials"), material.content.title)
             entry.add(_("Link"), material.content.link)
             await _add_text(export, entry, material.timestamp, material.content.text)
-            await export.add_files(entry, get_stored_files(session, material.content))
+            with export.reading(_("Materials"), entry.title):
+                await export.add_files(entry, get_stored_files(session, material.content))
     now = await session.now_ms()
     for assignment in export.assignments.values():
         content = assignment.content

@@ -3,6 +3,7 @@
 from typing import Final, NamedTuple
 
 from lms_desktop.i18n import N_
+from lms_desktop.school.courses.overrides import OverrideIdRow
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, join_item
 from lms_desktop.school.paper.placements import PageState
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -56,6 +57,19 @@ def list_personal_courses(db: Database, student: int) -> list[PersonalCourseRow]
             UNION SELECT course FROM school_items WHERE student = :student)
         ORDER BY position"""
     return fetch_rows(PersonalCourseRow, db.execute(sql, {"student": student}))
+
+
+@query
+def list_overrides_before_key(db: Database, student: int, course: int) -> list[OverrideIdRow]:
+    """Return the overrides of published work that may be the student's, but predate their current key."""
+    sql = """
+        SELECT o.override, o.assignment FROM school_people p
+        JOIN school_person_keys k ON k.person = p.person AND k.key = p.key
+        JOIN school_overrides o ON o.timestamp BETWEEN p.timestamp AND k.timestamp
+        JOIN school_assignments a ON a.assignment = o.assignment
+        WHERE p.person = ? AND o.course = ? AND o.student_wrapped_key <> x'00'
+        ORDER BY o.position"""
+    return fetch_rows(OverrideIdRow, db.execute(sql, (student, course)))
 
 
 class PersonalScanRow(Row):

@@ -12,8 +12,9 @@ import pytest
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
+from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.retention import ErasureInterruptedError, erase_leavers, load_overdue_leavers
-from lms_desktop.client.courses import course, extensions
+from lms_desktop.client.courses import course, drafts, extensions
 from lms_desktop.client.errors import (
     FileWriteError,
     InvalidInputError,
@@ -21,11 +22,13 @@ from lms_desktop.client.errors import (
     NodeUnreachableError,
 )
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.client.personal_data.export import export_student_data
 from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.audit.audit import list_erasable_entries
+from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.people.people import PersonSetActive
 from tests.e2e.lab import Classroom, submit_file
 from tests.support.archives import export_archive
@@ -97,11 +100,57 @@ async def test_what_cannot_be_read_is_listed(classroom: Classroom, tmp_path: Pat
     assert "Half a file" not in archive
     assert "Question 0" in archive
 
+    await extensions.set_exemption(
+        classroom.instructor, assignment=classroom.assignment, students=[first], exempt=True, reason="Ill"
+    )
     account = next(row for row in await people.list_accounts(classroom.admin) if row.person == first)
     invitation = await people.reinvite(classroom.admin, person=account)
     reset = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
     archive = await export_archive(reset, first, tmp_path)
-    assert [omission.split(" · ")[1] for omission in archive.omissions] == ["Submissions", "Messages"]
+    headings = [omission.split(" · ")[1].partition(":")[0] for omission in archive.omissions]
+    assert headings == ["Submissions", "Messages", "Extensions and exemptions"]
+
+
+@async_test
+async def test_a_file_that_was_returned_by_mistake_is_left_out(classroom: Classroom, tmp_path: Path) -> None:
+    first, _second = await hand_in(classroom)
+    teacher = classroom.instructor
+    work = classroom.assignment
+    for text, is_released in (("Work of a classmate", True), ("Own work", True), ("Second look", False)):
+        path = tmp_path / f"{text}.txt"
+        path.write_text(text)
+        rows = (await grades.load_grading_list(teacher, assignment=work)).rows
+        row = next(row for row in rows if row.student == first)
+        files = await returned_files.upload_returned_files(
+            teacher, assignment=work, row=row, files=await drafts.validate_files([path])
+        )
+        await grades.save_grade_draft(
+            teacher, assignment=work, row=row, points=100, feedback="", returned=files
+        )
+        if is_released:
+            await grades.release_grades(
+                teacher, preview=await grades.preview_release(teacher, assignment=work)
+            )
+    for user in (classroom.students[0], teacher):
+        archive = await export_archive(user, first, tmp_path)
+        assert "Work of a classmate" not in archive
+        assert "Own work" in archive
+        assert ("Second look" in archive) == (user is teacher)
+        (omission,) = archive.omissions
+        assert "removed or replaced" in omission
+
+
+@async_test
+async def test_an_erased_material_does_not_hide_the_next(classroom: Classroom, tmp_path: Path) -> None:
+    teacher = classroom.instructor
+    student = classroom.students[0]
+    await drafts.publish(teacher, course=classroom.course, content=Material("One", None, "Oversight"))
+    entries = await teacher.query(list_erasable_entries, teacher.person.number)
+    await erase(classroom.admin, entries=[max(row.position for row in entries)], reason="Private")
+    await drafts.publish(teacher, course=classroom.course, content=Material("Two", None, "Second page"))
+    archive = await export_archive(student, student.person.number, tmp_path)
+    assert "Oversight" not in archive
+    assert "Second page" in archive
 
 
 @async_test
