@@ -33,7 +33,14 @@ from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError
 from lms_desktop.backup.folder import ProgressCallback
 from lms_desktop.backup.format import BackupCounts
 from lms_desktop.backup.writer import WrittenBackup, write_backup
-from lms_desktop.cli.reporting import CommandReport, add_report_options, parse_arguments, run_and_report
+from lms_desktop.cli.reporting import (
+    CommandReport,
+    ExitError,
+    ExitStatus,
+    add_report_options,
+    parse_arguments,
+    run_and_report,
+)
 from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError
 from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
 from lms_desktop.client.machines.restore import RestoreResult, restore_school, summarize_contents
@@ -220,7 +227,14 @@ def _report_backup(options: argparse.Namespace) -> CommandReport:
         "new_bytes": backup.new_bytes,
         "contents": msgspec.structs.asdict(header.counts),
     }
-    return CommandReport(result, [*text.splitlines(), size])
+    error = None
+    if header.counts.missing:
+        error = ExitError(
+            ExitStatus.INCOMPLETE,
+            _("The backup was written, but some files are missing from it."),
+            hint=_("Run backups on a storage computer, which has all submitted files."),
+        )
+    return CommandReport(result, [*text.splitlines(), size], error)
 
 
 def _preview_backup(options: argparse.Namespace) -> CommandReport:

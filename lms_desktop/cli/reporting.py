@@ -34,6 +34,7 @@ class ExitStatus(IntEnum):
     INTERRUPTED = 130
 
 
+_JOINERS: Final = "\u200c\u200d"  # part of words in Arabic and Indic scripts
 _STATUS_BY_CODE: Final = {
     "no_quorum": ExitStatus.NO_QUORUM,
     "not_ready": ExitStatus.NO_SERVICE,
@@ -124,7 +125,7 @@ def run_and_report(work: Callable[[], CommandReport], options: argparse.Namespac
 
 def printable(line: str) -> str:
     """Replace control characters, with which text from a file could take over the terminal."""
-    return "".join(char if char.isprintable() else " " for char in line)
+    return "".join(char if char.isprintable() or char in _JOINERS else " " for char in line)
 
 
 def show_progress(done: int, total: int) -> None:

@@ -172,18 +172,21 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
 
 
 def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTable:
+    """An encoding goes by its codec, which is the same in every language."""
     if len(tables) == 1 and title is None:
         return tables[0]
     for table in tables:
-        if table.title == title:
+        if (table.codec or table.title) == title:
             return table
     if tables[0].is_encoding_uncertain:
         message = _(
             "The roster is not Unicode. Save it as “CSV UTF-8”, or use --encoding with one of: {names}."
         )
+        names = [f"{table.codec} = {table.title}" for table in tables]
     else:
         message = _("Use --sheet with one of: {names}.")
-    raise InvalidFileError(message.format(names=", ".join(f'"{table.title}"' for table in tables)))
+        names = [f'"{table.title}"' for table in tables]
+    raise InvalidFileError(message.format(names=", ".join(names)))
 
 
 def _confirm_leavers(plan: RosterPlan, limit: int | None, problems: Sequence[str]) -> set[int]:

@@ -14,6 +14,7 @@ from typing import IO, Any
 import pytest
 
 from lms_desktop.cli.main import main
+from lms_desktop.cli.reporting import printable
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.grading import grades
@@ -194,7 +195,7 @@ def test_a_malformed_roster_is_reported_and_nothing_is_guessed(shell: Shell) -> 
     ):
         Path("roster.csv").write_bytes(content)
         assert advice in shell.run_without_writes(IMPORT, status=3)["error"]["message"]
-    shell.run(f"{IMPORT} --role student --column Who=name --encoding", "Western (Windows)")
+    shell.run(f"{IMPORT} --role student --column Who=name --encoding cp1252")
     Path("roster.csv").write_text(ROSTER.replace("حسن,student", "حسن,wizard"), "utf-8")
     (problem,) = shell.run(IMPORT, status=9)["result"]["problems"]
     assert problem.startswith("Line 3")
@@ -311,6 +312,21 @@ def test_a_backup_has_a_dry_run_and_reports_a_full_disk(shell: Shell) -> None:
     assert failed.returncode == 8
     assert json.loads(failed.stdout)["error"]["code"] == "disk_full"
     assert Path(json.loads(run_python(script).stdout)["result"]["file"]).is_file()
+
+
+def test_a_backup_that_lacks_files_is_no_success(shell: Shell) -> None:
+    script = (
+        "from lms_desktop.cli import admin\n"
+        "admin._repair_values = lambda data: 2\n"
+        "sys.exit(main(['admin', 'backup', '.', '--json']))"
+    )
+    backup = run_python(script)
+    assert backup.returncode == 9, backup.stderr
+    assert Path(json.loads(backup.stdout)["result"]["file"]).is_file()
+
+
+def test_output_keeps_the_joiners_within_names() -> None:
+    assert printable("a\u200cb\u200dc\x1b\u202ed") == "a\u200cb\u200dc  d"
 
 
 def test_no_command_loads_qt(shell: Shell) -> None:

@@ -41,13 +41,17 @@ class RosterTable:
     """A sheet's headings, and its non-blank rows with their 1-based line numbers.
 
     A cell contains a newline only to terminate each item of a list that was joined from another file.
-    With `is_encoding_uncertain`, the table is one reading of a CSV file, and `title` names its encoding.
+    With a `codec`, the table is one reading of a CSV file, and `title` is that encoding's translated name.
     """
 
     title: str
     headings: tuple[str, ...]
     rows: tuple[NumberedRow, ...]
-    is_encoding_uncertain: bool = False
+    codec: str = ""
+
+    @property
+    def is_encoding_uncertain(self) -> bool:
+        return bool(self.codec)
 
 
 def read_tables(path: Path, script: str = "") -> tuple[RosterTable, ...]:
@@ -86,7 +90,7 @@ def _read_csv(name: str, data: bytes, script: str) -> list[RosterTable]:
     tables = []
     for codec, _script, title in sorted(_LEGACY_ENCODINGS, key=lambda encoding: encoding[1] != script):
         rows = read_rows(data.decode(codec, "replace").encode(), MAX_UNPACKED_BYTES)
-        tables.append(replace(_make_table(_(title), rows), is_encoding_uncertain=True))
+        tables.append(replace(_make_table(_(title), rows), codec=codec))
     return sorted(tables, key=lambda table: -len(suggest_mapping(table.headings)))
 
 
