@@ -117,7 +117,7 @@ class DashboardPage(Page):
         super().__init__(context)
         self.zone = context.zone
         now = to_local(now_ms(), context.zone)
-        first_name = context.session.person.name.split()[0]
+        name = context.session.person.name  # Its first word may be a surname, or half of a given name.
         self._announcements: Sequence[AnnouncementRow] = ()
         self._last_rendered: tuple[int, tuple[object, ...]] | None = None
         self._colours: api.CourseColours = {}
@@ -133,7 +133,7 @@ class DashboardPage(Page):
         self._columns.setStretch(0, 3)
         self._columns.setStretch(1, 2)
         greeting = vbox(
-            label(_greeting(now.hour).format(first=first_name), "display"),
+            label(_greeting(now.hour).format(first=name), "display", wrap=True),
             label(format_full_date(now_ms(), context.zone), "muted"),
             gap=2,
         )

@@ -1,6 +1,8 @@
 """The interface mirrors in Arabic, and course content keeps its own direction in a window of either."""
 
 from collections.abc import Callable
+from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from msgspec.structs import replace
@@ -13,6 +15,8 @@ from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.courses.course import add_material, edit_course
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.machines.setup import create_school
 from lms_desktop.documents.text_direction import layout_direction
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.text.bidi import ISOLATES, isolate, strip_isolates
@@ -22,6 +26,8 @@ from lms_desktop.views.quizzes.items.item_text import ItemText
 from lms_desktop.views.quizzes.items.item_view import ItemView
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.language import apply_language
+from lms_desktop.views.signin.signin import SignInView
+from lms_desktop.views.viewer import rich_text_view
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets import direction
 from lms_desktop.views.widgets.common import button, label, wrap_layout
@@ -29,6 +35,7 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Table
+from lms_desktop.views.widgets.theme import style_sheet, theme
 from tests.support.arabic import PAGE, TABLE, TITLE
 from tests.support.quiz_items import answers
 from tests.views.actor import Actor
@@ -155,7 +162,11 @@ def test_short_rows_and_merged_cells_stay_under_their_headings(qtbot) -> None:
 
 @pytest.mark.usefixtures("is_rtl")
 @pytest.mark.parametrize("question", ["ما هو مركز الخلية؟", "Which word means the nucleus?"])
-def test_options_are_beside_their_buttons(qtbot, question: str) -> None:
+@pytest.mark.parametrize("is_course_rtl", [False, True])
+def test_options_are_beside_their_buttons(
+    qtbot, monkeypatch: pytest.MonkeyPatch, question: str, is_course_rtl: bool
+) -> None:
+    monkeypatch.setattr(rich_text_view, "is_course_rtl", lambda _widget: is_course_rtl)
     options = {"النواة": 100, "DNA": 0, "-2": 0}
     view = ItemView(QuizItem(question, SingleChoice(answers(**options))).prompt(), name="item")
     show(qtbot, view)
@@ -275,3 +286,53 @@ def test_copying_from_a_label_gives_its_text_without_marks(qtbot) -> None:
     qtbot.keyClick(widget, Qt.Key.Key_C, Qt.KeyboardModifier.ControlModifier)
     qtbot.waitUntil(lambda: QApplication.clipboard().text() == text)
     assert widget.text() == text
+
+
+def test_an_open_window_mirrors_its_borders_and_padding(qtbot, themed_app: QApplication) -> None:
+    themed_app.setLayoutDirection(Qt.LayoutDirection.LayoutDirectionAuto)  # as in a new process
+    window = QWidget()
+    qtbot.addWidget(window)
+    theme.apply_to(window)
+    apply_language(themed_app, "ar")
+    is_current = window.styleSheet() == style_sheet(theme.palette)
+    assert is_current
+
+
+@pytest.mark.parametrize(("language", "day"), [("es", "1 ene 1970"), ("ar", "1 يناير 1970")])
+def test_dates_in_an_open_window_follow_a_new_language(
+    qtbot, themed_app: QApplication, language: str, day: str
+) -> None:
+    window = QWidget()
+    apply_language(themed_app, language)
+    field = DueDateEdit("due", "Due", "UTC", 60_000)
+    field.setParent(window)
+    show(qtbot, window)
+    assert day in field.text()
+
+
+def test_typed_groups_of_digits_look_as_they_are_printed(qtbot) -> None:
+    view = SignInView()
+    qtbot.addWidget(view)
+    for field in (view.invitation_code, view.passphrase):
+        field.insert("٠٥٧٤-٠٣٦٥-١٥٢٠")
+        assert as_drawn(field.text(), is_rtl=False) == "0574-0365-1520"
+
+
+def test_a_refused_username_is_explained_in_arabic(themed_app: QApplication, run, tmp_path: Path) -> None:
+    apply_language(themed_app, "ar")
+    creation = create_school(
+        Mock(),
+        school="النور",
+        zone="UTC",
+        administrator_name="سعاد",
+        administrator_username="سعاد",
+        kit=tmp_path / "kit.pdf",
+        user_data=tmp_path,
+    )
+    with pytest.raises(InvalidInputError, match="اسم المستخدم"):
+        run(creation)
+
+
+def test_the_greeting_does_not_split_a_name(open_app: Callable[..., Actor]) -> None:
+    mia = open_app("B").sign_in("mia")
+    assert f", {mia.window.session.person.name}\n" in mia.visible_text()

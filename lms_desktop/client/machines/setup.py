@@ -219,7 +219,7 @@ def _check_names(school: str, zone: str, name: str, username: str) -> None:
         deadlines.load_zone(zone)
     except CommandError as error:
         raise InvalidInputError(
-            _("Your {field} {problem}.").format(field=error.field, problem=error.problem)
+            _("Your {field} {problem}.").format(field=_(error.field), problem=error.problem)
         ) from error
     except deadlines.UnknownTimeZoneError as error:
         raise InvalidInputError(str(error)) from error

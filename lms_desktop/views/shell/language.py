@@ -23,12 +23,17 @@ def apply_language(app: QApplication, language: str) -> str:
     requested = language or next(iter(system.uiLanguages()), "")
     tag = set_language(requested)
     locale = system if QLocale(tag).language() == system.language() else QLocale(tag)
+    if tag == "ar" and locale.zeroDigit() != "0":
+        locale = QLocale("ar_AE")  # Fields then show 0 to 9, as the text around them does.
     QLocale.setDefault(locale)
+    for window in app.topLevelWidgets():
+        window.unsetLocale()  # It keeps the old default otherwise, and new pages inherit that.
+    was_rtl = app.isRightToLeft()  # Installing a translator can change it.
     translator = app.findChild(QTranslator) or QTranslator(app)
     app.removeTranslator(translator)
     if translator.load(locale, "qtbase", "_", QLibraryInfo.path(QLibraryInfo.LibraryPath.TranslationsPath)):
         app.installTranslator(translator)
-    if app.isRightToLeft() != is_right_to_left():
+    if was_rtl != is_right_to_left():
         app.setLayoutDirection(layout_direction(is_right_to_left()))
         theme.apply(theme.choice)  # Its borders and padding change sides.
     return tag

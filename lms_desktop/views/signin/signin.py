@@ -27,7 +27,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field, secret_field
-from lms_desktop.views.widgets.fields import passphrase_typo_label
+from lms_desktop.views.widgets.fields import PlainDigitsValidator, passphrase_typo_label
 from lms_desktop.views.widgets.focus import chain_enter_key
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.language_button import language_button
@@ -147,6 +147,8 @@ class SignInView(QWidget):
         )
         self.invitation_code = named(QLineEdit(), "signin.invitation_code", _("Invitation code"))
         self.invitation_code.setPlaceholderText(_("Words separated by spaces, or digits"))
+        for field in (self.passphrase, self.invitation_code):
+            field.setValidator(PlainDigitsValidator(field))
         self.continue_button = button(
             _("&Continue"), "signin.continue", kind="primary", on_click=self._submit_invitation
         )

@@ -142,7 +142,7 @@ class RichTextView(QTextBrowser):
     def fix_direction(self, is_rtl: bool) -> None:
         """Start every paragraph on one side, whatever its language and the course's."""
         self._is_direction_fixed = True
-        if is_rtl != self._in_rtl or has_right_to_left(self.toPlainText()):
+        if is_rtl or self._in_rtl or has_right_to_left(self.toPlainText()):
             self._in_rtl = is_rtl
             self._render()
 

@@ -16,6 +16,7 @@ from PySide6.QtGui import (
     QResizeEvent,
     QStandardItem,
     QStandardItemModel,
+    QValidator,
 )
 from PySide6.QtWidgets import (
     QComboBox,
@@ -31,7 +32,7 @@ from PySide6.QtWidgets import (
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines
-from lms_desktop.text.folding import fold_text
+from lms_desktop.text.folding import fold_digits, fold_text
 from lms_desktop.views.widgets.common import (
     button,
     hbox,
@@ -212,6 +213,13 @@ def time_zone_combo(object_name: str, accessible_name: str, zone: str = "") -> Q
     initial = zone or bytes(QTimeZone.systemTimeZoneId().data()).decode()
     box.setCurrentIndex(zones.index(initial if initial in zones else "UTC"))  # the list opens there
     return box
+
+
+class PlainDigitsValidator(QValidator):
+    """Rewrites a code's digits as 0 to 9. Groups of Arabic digits would appear in reverse order."""
+
+    def validate(self, text: str, position: int) -> tuple[QValidator.State, str, int]:
+        return QValidator.State.Acceptable, fold_digits(text), len(fold_digits(text[:position]))
 
 
 def passphrase_typo_label(edit: QLineEdit) -> QLabel:

@@ -25,7 +25,7 @@ def type_keys(field: QWidget, text: str) -> None:
         )
 
 
-@pytest.fixture(params=["en_GB", "es_ES", "ar_EG", "hi_IN"])
+@pytest.fixture(params=["en_GB", "es_ES", "ar_AE", "ar_EG", "hi_IN"])
 def interface(request: pytest.FixtureRequest) -> Iterator[None]:
     previous = QLocale()
     QLocale.setDefault(QLocale(request.param))
