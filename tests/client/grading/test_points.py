@@ -14,6 +14,7 @@ from lms_desktop.client.grading.points import format_points, parse_points
         ("7,25", 725),
         ("7.", 700),
         ("0", 0),
+        ("٣", 300),
         ("", None),
         ("  ", None),
         ("20", 2000),
@@ -23,7 +24,7 @@ def test_valid_points_are_parsed(typed: str, points: int | None) -> None:
     assert parse_points(typed, maximum=2000) == points
 
 
-@pytest.mark.parametrize("typed", ["20.01", "21", "-1", "seven", "7.555", "1e3", "٣", "1 000", "99999999"])
+@pytest.mark.parametrize("typed", ["20.01", "21", "-1", "seven", "7.555", "1e3", "1 000", "99999999"])
 def test_invalid_points_are_rejected(typed: str) -> None:
     with pytest.raises(InvalidInputError) as caught:
         parse_points(typed, maximum=2000)
