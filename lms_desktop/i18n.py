@@ -11,7 +11,7 @@ import gettext
 import importlib
 import os
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from functools import cache
 from types import MappingProxyType
@@ -39,6 +39,7 @@ _LANGUAGES = MappingProxyType(
 class _ActiveLanguage:
     tag: str
     catalogue: gettext.NullTranslations
+    separators: tuple[str, str] | None = None  # decimal and thousands, if a region has been set
 
 
 _active = _ActiveLanguage(SOURCE_LANGUAGE, gettext.NullTranslations())  # replaced atomically
@@ -94,8 +95,20 @@ def _load_babel() -> None:
         os.environ["TZ"] = "UTC"  # The C library treats an invalid value the same way.
 
 
+def set_regional_separators(language: str, decimal: str, group: str) -> None:
+    """Write numbers as one region of `language` does: Spanish has "7,5", but Mexico has "7.5".
+
+    If `language` is not the active one, the active language's own separators apply.
+    """
+    global _active
+    is_active = find_language(language) == _active.tag
+    _active = replace(_active, separators=(decimal, group) if is_active else None)
+
+
 def decimal_separator() -> str:
     """Return the decimal separator of the active language."""
+    if _active.separators:
+        return _active.separators[0]
     _load_babel()
     from babel import numbers
 
@@ -107,7 +120,8 @@ def format_decimal(number: float, digits: int = 1) -> str:
     _load_babel()
     from babel import numbers
 
-    return numbers.format_decimal(number, "0." + "0" * digits, _active.tag)
+    text = numbers.format_decimal(number, "0." + "0" * digits, _active.tag)
+    return text.replace(numbers.get_decimal_symbol(_active.tag), decimal_separator())
 
 
 def format_integer(number: int) -> str:
@@ -115,7 +129,10 @@ def format_integer(number: int) -> str:
     _load_babel()
     from babel import numbers
 
-    return numbers.format_decimal(number, locale=_active.tag)
+    text = numbers.format_decimal(number, locale=_active.tag)
+    if _active.separators:
+        return text.replace(numbers.get_group_symbol(_active.tag), _active.separators[1])
+    return text
 
 
 def format_short_date(day: date, *, year: bool = True) -> str:

@@ -204,7 +204,7 @@ async def _find_instructors(session: Session, usernames: Sequence[str]) -> list[
 async def _import(session: Session, options: argparse.Namespace) -> CommandReport:
     course = await find_taught_course(session, options.course)
     if course.archived:
-        raise InvalidInputError(_("Nothing can be imported into an archived course. Restore it first."))
+        raise InvalidInputError(_("Nothing can be imported into an archived course. Unarchive it first."))
     if abs(options.shift_days or 0) > _MAX_SHIFT_DAYS:
         raise InvalidInputError(_("Use a smaller number for --shift-days."))
     kind: ChoiceKind | None = None

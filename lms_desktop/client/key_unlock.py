@@ -28,6 +28,8 @@ def describe_typo(typed: str, *, hidden: bool) -> str:
     if wrong is None:
         return ""
     position, word = wrong
+    if word.isdecimal():
+        return _("Check the digits in group {number}.").format(number=position)
     if hidden:
         return _("Word {number} is not recognised.").format(number=position)
     text = _("Word {number} (“{word}”) is not recognised.").format(number=position, word=word[:40])

@@ -26,7 +26,7 @@ from lms_desktop.client.key_unlock import unwrap_keys
 from lms_desktop.client.link import ConnectionChanged, Event, Link
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, log_autosave_error
 from lms_desktop.client.pin import PinLock, is_pin
-from lms_desktop.i18n import _
+from lms_desktop.i18n import _, set_regional_separators
 from lms_desktop.locales import Locale, get_locale
 from lms_desktop.protocol.local import (
     MAX_BATCH_COMMANDS,
@@ -148,7 +148,7 @@ class Session:
         self.safety_message = school.safety_message
         self.sort_by_surname = school.sort_by_surname
         self.rules_version = school.rules_version
-        self.school_locale = get_locale(school.locale)
+        self._set_school_locale(get_locale(school.locale))
         self.course_locales: dict[int, Locale] = {}
         self.person = person
         self.pinned_device: bytes | None = None
@@ -340,12 +340,16 @@ class Session:
         """Whether the school's rules let it and its courses have a language and region."""
         return self.rules_version >= added_fields(SchoolEdit)["locale"].version
 
+    def _set_school_locale(self, locale: Locale) -> None:
+        self.school_locale: Locale = locale
+        set_regional_separators(locale.language, locale.decimal, locale.group)
+
     async def refresh_settings(self) -> None:
         """Reload the school's settings and rules version from the ledger."""
         (row,) = await self.query(get_school)
         self.sort_by_surname = row.sort_by_surname
         self.rules_version = row.rules_version
-        self.school_locale = get_locale(row.locale)
+        self._set_school_locale(get_locale(row.locale))
         self.school = row.name
         self.zone = row.zone
         self.student_pins = row.student_pins

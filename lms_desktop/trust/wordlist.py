@@ -74,6 +74,8 @@ def parse_words(text: str) -> tuple[str, ...]:
     unknown = find_unknown_word(f"{text} ")
     if unknown is not None:
         number, word = unknown
+        if word.isdecimal():
+            raise UnknownWordError(translatable("Check the digits in group {number}.", number=number))
         suggestion = suggest_word(word)
         hint = translatable("Did you mean “{word}”?", word=suggestion) if suggestion else ""
         message = translatable("Word {number}, “{word}”, is not recognised.", number=number, word=word[:40])

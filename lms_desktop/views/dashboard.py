@@ -79,8 +79,8 @@ SAFE_STORAGE_NODES = 3
 
 def _greeting(hour: int) -> str:
     if hour < 12:
-        return _("Good morning, {first}")
-    return _("Good afternoon, {first}") if hour < 18 else _("Good evening, {first}")
+        return _("Good morning, {name}")
+    return _("Good afternoon, {name}") if hour < 18 else _("Good evening, {name}")
 
 
 def _list_card(
@@ -133,7 +133,7 @@ class DashboardPage(Page):
         self._columns.setStretch(0, 3)
         self._columns.setStretch(1, 2)
         greeting = vbox(
-            label(_greeting(now.hour).format(first=name), "display", wrap=True),
+            label(_greeting(now.hour).format(name=name), "display", wrap=True),
             label(format_full_date(now_ms(), context.zone), "muted"),
             gap=2,
         )

@@ -87,7 +87,7 @@ def test_digits_are_the_index_of_the_word() -> None:
 
 @pytest.mark.parametrize("typed", ["0001 2048", "0001 12 0003", "00012"])
 def test_digits_that_stand_for_no_word_are_reported(typed: str) -> None:
-    with pytest.raises(UnknownWordError, match="Word 2"):
+    with pytest.raises(UnknownWordError, match="digits in group 2"):
         parse_words(typed)
 
 

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QAbstractButton, QDialog, QLabel, QWidget
 
 from lms_desktop import i18n
 from lms_desktop.client.session import Role
+from lms_desktop.demo.launcher import window as launcher
 from lms_desktop.resources import resource
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
@@ -121,6 +122,8 @@ class LanguageInspector(Inspector):
         return [*find_mnemonic_clashes(root), *find_clipped_text(root)]
 
     def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        if isinstance(widget, launcher.DemoLauncherWindow):
+            self._resize(widget, dialog, launcher.SIZE)  # It has shrunk to the small offscreen display.
         super().capture(name, widget, dialog)
         session = widget.session if isinstance(widget, AppWindow) else None
         if session is None or session.person.role is not Role.STUDENT:

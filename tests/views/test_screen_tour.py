@@ -81,19 +81,6 @@ class Inspector(Camera):
         if before is not None:
             before.setFocus()
 
-
-class LaptopInspector(Inspector):
-    """Also checks the layout of each scene at 1366x768."""
-
-    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
-        super().capture(name, widget, dialog)
-        root = dialog if dialog is not None else widget
-        size = widget.size()
-        self._resize(widget, dialog, LAPTOP)
-        for problem in find_clipped_text(root) + find_clipped_widgets(root) + find_sideways_scrolling(root):
-            self.problems.setdefault(f"at 1366x768, {problem}", name)
-        self._resize(widget, dialog, size)
-
     def _resize(self, window: QWidget, dialog: QDialog | None, size: QSize) -> None:
         window.resize(size)
         self._deliver_resize(window)
@@ -108,6 +95,19 @@ class LaptopInspector(Inspector):
             apply_layouts()
             for area in window.findChildren(QAbstractScrollArea):  # They queue updates of their scroll bars.
                 QCoreApplication.sendPostedEvents(area, QEvent.Type.MetaCall)
+
+
+class LaptopInspector(Inspector):
+    """Also checks the layout of each scene at 1366x768."""
+
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        super().capture(name, widget, dialog)
+        root = dialog if dialog is not None else widget
+        size = widget.size()
+        self._resize(widget, dialog, LAPTOP)
+        for problem in find_clipped_text(root) + find_clipped_widgets(root) + find_sideways_scrolling(root):
+            self.problems.setdefault(f"at 1366x768, {problem}", name)
+        self._resize(widget, dialog, size)
 
 
 class ElisionInspector(Inspector):

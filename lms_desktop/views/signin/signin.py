@@ -174,7 +174,7 @@ class SignInView(QWidget):
             (
                 label(
                     _(
-                        "Enter the seven words on your invitation to set up your account. The code can "
+                        "Enter the words or digits on your invitation to set up your account. The code can "
                         "be used only once."
                     ),
                     "muted",

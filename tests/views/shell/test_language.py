@@ -9,6 +9,7 @@ from PySide6.QtCore import QCoreApplication, QLocale
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop import i18n
+from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.people.people import edit_school
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.language import apply_language
@@ -86,3 +87,17 @@ def test_another_computer_starts_in_the_language_of_the_school(open_app) -> None
     admin.run(edit_school(admin.window.session, **settings, locale="fr_SN"))
     student: Actor = open_app("B")
     student.wait_until(lambda: sign_in_label(student) == "Se connecter")
+
+
+@pytest.mark.parametrize(
+    ("language", "expected"), [("es", ["7.25", "1.5", "25,000"]), ("pt_BR", ["7,25", "1,5", "25.000"])]
+)
+def test_numbers_follow_the_school_region_in_its_language(
+    open_app, language: str, expected: list[str]
+) -> None:
+    admin: Actor = open_app("A").sign_in("ines")
+    i18n.set_language(language)
+    settings = {"name": "Escuela", "zone": "UTC", "student_pins": False, "safety_message": ""}
+    admin.run(edit_school(admin.window.session, **settings, locale="es_MX"))
+    admin.run(admin.window.session.refresh_settings())
+    assert [format_points(725), i18n.format_decimal(1.5), i18n.format_integer(25_000)] == expected

@@ -35,7 +35,14 @@ from lms_desktop.documents.paper.typesetting.questions import (
     question_groups,
 )
 from lms_desktop.documents.paper.typesetting.text import TextContext, TextLayouts
-from lms_desktop.i18n import _, format_integer, is_right_to_left, ngettext, set_language
+from lms_desktop.i18n import (
+    _,
+    format_integer,
+    is_right_to_left,
+    ngettext,
+    set_language,
+    set_regional_separators,
+)
 from lms_desktop.system.pipe_server import serve_requests
 
 MAX_RUN_PAGES: Final = 5_000
@@ -58,6 +65,7 @@ def main() -> int:
 
 def _run(job: PrintJob) -> Iterator[PrintResponse]:
     set_language(job.language)
+    set_regional_separators(job.locale.language, job.locale.decimal, job.locale.group)
     printer = _RunPrinter(job)
     try:
         if isinstance(job.source, QuizKey):
