@@ -515,3 +515,16 @@ def test_an_arabic_course_is_printed_from_right_to_left(answer_sheet: bool) -> N
     assert first > second > page.width / 2
     assert "Durand" in text_in(test.copies, 0, page.width / 2, 0, page.width, 28 * MM)
     assert not test.warnings
+
+
+@pytest.mark.parametrize("answer_sheet", [False, True])
+def test_the_reader_reads_a_right_to_left_page(answer_sheet: bool) -> None:
+    key = quiz_of(*(choice(f"السؤال {number}", "النواة", "الغشاء", "الجدار") for number in range(6)))
+    settings = PrintOptions(answer_sheet=answer_sheet)
+    test = asyncio.run(print_quiz("العلوم", settings, COPIES[:1], key, locale=get_locale("ar_EG")))
+    (page,) = write_copies(test.copies, test.layout, 1, habit=Mark.FILLED)
+    with closing(ScanFile(scanner_pdf([page.image]), "scan.pdf")) as scan:
+        scan.open()
+        reading = scan.read_page(0, [test.layout]).reading
+    assert reading.code == page.code
+    assert tuple(bubbles.marked for bubbles in reading.bubbles) == page.intended
