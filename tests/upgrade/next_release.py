@@ -186,7 +186,7 @@ def edit_sources(package: Path, edits: Iterable[Edit]) -> list[str]:
 
 @dataclass(frozen=True)
 class Release:
-    """An edited copy of the product."""
+    """Another version of the product's source."""
 
     folder: Path
 
@@ -195,6 +195,11 @@ class Release:
         for name in ("lms_desktop", "resources"):
             shutil.copytree(ROOT / name, folder / name)
         edit_sources(folder / "lms_desktop", edits)
+        return cls.from_source(folder)
+
+    @classmethod
+    def from_source(cls, folder: Path) -> "Release":
+        """Make a folder that contains `lms_desktop` and `resources` runnable."""
         (folder / "__main__.py").write_text(_MAIN.format(root=str(ROOT)), "utf-8")
         return cls(folder)
 
