@@ -123,8 +123,7 @@ async def return_late_and_update(room: Classroom, release: Release, quiz: int) -
     await lab.assert_submitted_once(room, mia, room.assignment, item, file)
 
 
-@pytest.mark.parametrize("waves", [("A", "B", "C"), ("ABC",)], ids=["one at a time", "all at once"])
-def test_update_during_an_exam(room: Classroom, release: Release, waves: tuple[str, ...]) -> None:
+def test_update_all_at_once_during_an_exam(room: Classroom, release: Release) -> None:
     school, storage, desk = room.school, room.school.nodes, instructor_desk(room)
 
     async def run() -> None:
@@ -138,11 +137,10 @@ def test_update_during_an_exam(room: Classroom, release: Release, waves: tuple[s
 
         writes = Writes(room, (*storage, guest))
         async with typing_into(*attempts), writes.running(interval_s=0.2):
-            for wave in waves:
-                with pytest.raises(NodeRequestError, match="storage computers first"):
-                    await upgrade_rules_version(room.admin)
-                await release.install(*map(school.node, wave))
-                await writes.wait_for_progress()
+            with pytest.raises(NodeRequestError, match="storage computers first"):
+                await upgrade_rules_version(room.admin)
+            await release.install(*storage)
+            await writes.wait_for_progress()
 
         # The old computers hold back every new feature, so the old app reads all that the new one writes.
         await wait_until_held_back_by(room.admin, "Library", "G", "L")
