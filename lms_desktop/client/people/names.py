@@ -6,20 +6,21 @@ from lms_desktop.school.limits import MAX_NAME_LENGTH
 from lms_desktop.text.folding import fold_text
 
 _SUFFIX = re.compile(r",? (Jr\.?|Sr\.?|II|III|IV)$")
-_DIRECTION_CONTROLS = re.compile("[\u202a-\u202e\u2066-\u2069]")
+_DIRECTION_CONTROLS = re.compile("[\u202a-\u202c\u2066-\u2069]")
 
 
 def remove_direction_controls(text: str) -> str:
     """Remove the invisible embeddings and isolates that programs put around right-to-left text.
 
-    A stored name may not have them, because they could reorder the text around it.
+    A stored name may not have them, because they could reorder the text around it. Overrides stay, so that
+    the name is refused: removing one would change how it reads.
     """
     return _DIRECTION_CONTROLS.sub("", text)
 
 
 def clean_name(typed: str) -> str:
-    """Return a typed or pasted name as it is stored."""
-    return " ".join(remove_direction_controls(typed).split())
+    """Return a typed or pasted name as it is stored. A line break stays, so that the name is refused."""
+    return re.sub(r"[^\S\r\n]+", " ", remove_direction_controls(typed).strip())
 
 
 def fold_name(text: str) -> str:

@@ -94,8 +94,11 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
             == STUDENTS - INVALID_ROWS - 1
         )
 
+        path.write_bytes("name,username\nJosé Núñez,jose\n".encode("latin-1"))
+        (newcomer,) = (await importer.preview_students(admin, path=path)).new
+        assert newcomer.person.name == "José Núñez"
+
         for name, content, expected in (
-            ("latin.csv", "name,username\nJosé Núñez,jose\n".encode("latin-1"), "UTF-8"),
             ("long.csv", b"name,username\n" + b"x" * 21_000_000 + b",y\n", "larger than 20 MB"),
             ("field.csv", b"name,username\n" + b"x" * 1_000_000 + b",y\n", "Line 2"),
             ("empty.csv", b"", "empty"),
