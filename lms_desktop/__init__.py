@@ -1,3 +1,3 @@
 """LMS Desktop: a learning management system for a computer lab that has no server."""
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
