@@ -219,10 +219,13 @@ class LatestValueService:
     def _former_keys(self, author: int) -> list[bytes]:
         """Return the keys that an active person has replaced. Rules version 1 just refuses them."""
         db = self._host.ledger.db
+        keys = [row.signing for row in list_signing_keys_of(db, (author,))]
+        if len(keys) < 2:
+            return []
         current = active_signing_key(db, author)
         if current is None or active_rules_version(db) < 2:
             return []
-        return [row.signing for row in list_signing_keys_of(db, (author,)) if row.signing != current]
+        return [key for key in keys if key != current]
 
     async def _is_signed_by_former_key(self, value: LatestValue) -> bool:
         keys = self._former_keys(value.author)
