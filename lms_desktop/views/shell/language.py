@@ -5,7 +5,6 @@ from __future__ import annotations
 from PySide6.QtCore import QLibraryInfo, QLocale, QTranslator
 from PySide6.QtWidgets import QApplication
 
-from lms_desktop.documents.text_direction import layout_direction
 from lms_desktop.i18n import is_right_to_left, set_language
 from lms_desktop.views.widgets.theme import theme
 
@@ -34,6 +33,8 @@ def apply_language(app: QApplication, language: str) -> str:
     if translator.load(locale, "qtbase", "_", QLibraryInfo.path(QLibraryInfo.LibraryPath.TranslationsPath)):
         app.installTranslator(translator)
     if was_rtl != is_right_to_left():
+        from lms_desktop.documents.text_direction import layout_direction  # slow to import
+
         app.setLayoutDirection(layout_direction(is_right_to_left()))
         theme.apply(theme.choice)  # Its borders and padding change sides.
     return tag
