@@ -59,7 +59,7 @@ from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.signed import SignedRequest
-from lms_desktop.wire import RULES_VERSION, added_fields, encode, required_version
+from lms_desktop.wire import added_fields, encode, required_version
 
 _POLL_INTERVAL_S = 2.0
 
@@ -393,8 +393,6 @@ class Session:
 
     def supports(self, value: object) -> bool:
         """Return whether the school's rules version has a type of record, or all that a value uses."""
-        if self.rules_version >= RULES_VERSION:
-            return True  # An exam would otherwise inspect every answer at each save.
         return required_version(value) <= self.rules_version
 
     async def require_supported(self, value: object) -> None:

@@ -59,6 +59,7 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.item_encryption import generate_item_key
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.wire import RULES_VERSION
 
 SAVE_INTERVAL_S: Final = 0.5
 ACK_WAIT_S: Final = 1.0
@@ -378,7 +379,8 @@ class QuizAttempt:
     async def _sign(self) -> SignedAnswers:
         answers = self._answers
         if self._saved is None or self._saved.answers is not answers:
-            await self._session.require_supported(answers)
+            if self._session.rules_version < RULES_VERSION:  # The check inspects every answer.
+                await self._session.require_supported(answers)
             ciphertext = answers.encrypt(self._key, max(1024, PADDING_PER_QUESTION * len(self.prompts)))
             value = await self._writer.sign(ciphertext)
             self._saved = SignedAnswers(value, self._key, answers)
