@@ -1,6 +1,7 @@
 """Limits how much of the page's files one address downloads. The WebSocket has quotas per student instead."""
 
 import asyncio
+import ipaddress
 import time
 from collections import Counter, defaultdict
 from typing import Final
@@ -25,6 +26,7 @@ class ByteBudget:
 
     async def reserve(self, address: str, size: int) -> bool:
         """Spend `size` bytes, waiting for them for up to `page_wait_s`. Returns whether they were spent."""
+        address = _subscriber(address)
         if self._buckets[address].take(size):
             return True
         self._security_log.record(address, SecurityEvent.BYTE_BUDGET)
@@ -43,10 +45,15 @@ class ByteBudget:
 
     def refund(self, address: str, size: int) -> None:
         """Give back bytes. The budget never grows beyond its size."""
-        self._buckets[address].charge(-size)
+        self._buckets[_subscriber(address)].charge(-size)
 
     def credit_sign_in(self, address: str, student: int) -> None:
         """Refund a visit, unless this student has had one refunded in the period of `page_credit`."""
         size = self._limits.page_credit.amount
         if self._credits[student].take(size):
             self.refund(address, size)
+
+
+def _subscriber(address: str) -> str:
+    """Widen an IPv6 /64 from `client_address`, because one home can have a whole /48 (RFC 6177)."""
+    return str(ipaddress.ip_network(address).supernet(new_prefix=48)) if "/" in address else address

@@ -64,12 +64,20 @@ def client_address(peer: str, forwarded: Iterable[str], proxies: Proxies = ()) -
     try:
         address = ipaddress.ip_address(peer)
         if _is_proxy(peer, proxies):
-            address = ipaddress.ip_address(",".join((peer, *forwarded)).rpartition(",")[2].strip())
+            last = ",".join((peer, *forwarded)).rpartition(",")[2].strip()
+            address = ipaddress.ip_address(_without_port(last))
     except ValueError:
         return peer
     if isinstance(address, ipaddress.IPv4Address):
         return str(address)
     return str(address.ipv4_mapped or ipaddress.ip_network((address.packed, 64), strict=False))
+
+
+def _without_port(entry: str) -> str:
+    """Some proxies write "192.0.2.1:4711" or "[2001:db8::1]:4711", as in RFC 7239, section 6."""
+    if entry.startswith("["):
+        return entry[1:].partition("]")[0]
+    return entry.partition(":")[0] if entry.count(":") == 1 else entry
 
 
 def _is_proxy(peer: str, proxies: Proxies) -> bool:
@@ -131,7 +139,8 @@ def _create_app(hub: Hub, files: dict[str, _SiteFile], guard: Middleware) -> web
     async def refund_unsent(http: web.Request, response: web.StreamResponse) -> None:
         """A compressed copy, a range or "not modified" is shorter than the file."""
         if reserved := http.pop(_RESERVED_BYTES, 0):
-            sent = 0 if http.method == hdrs.METH_HEAD else response.content_length or 0
+            has_left = http.transport is None  # as after reloading a page that was waiting for the budget
+            sent = 0 if has_left or http.method == hdrs.METH_HEAD else response.content_length or 0
             hub.byte_budget.refund(http[_ADDRESS], reserved - sent)
 
     async def add_headers(_http: web.Request, response: web.StreamResponse) -> None:

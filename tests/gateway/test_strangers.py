@@ -3,6 +3,7 @@
 import asyncio
 import gzip
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -20,6 +21,7 @@ from tests.e2e.lab import Classroom
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import Home, connect_home, open_home, refusal_of, sample_site
 from tests.support.polling import eventually
+from tests.support.timeouts import WAIT_S
 
 SIZE = 100_000
 THREE_FILES = GatewayLimits(page_bytes=Rate(3 * SIZE, DAY_S), page_credit=Rate(SIZE, DAY_S), page_wait_s=0)
@@ -87,6 +89,41 @@ def test_a_forged_address_does_not_get_through_caddy(
                         200,
                         429,
                     ]
+
+    asyncio.run(scenario())
+
+
+def test_the_subnets_of_one_ipv6_subscriber_share_a_budget() -> None:
+    budget = ByteBudget(THREE_FILES, SecurityLog())
+    assert asyncio.run(budget.reserve("2001:db8:0:1::/64", 3 * SIZE))
+    assert not asyncio.run(budget.reserve("2001:db8:0:2::/64", SIZE))
+    assert asyncio.run(budget.reserve("2001:db8:1::/64", SIZE))
+    budget.credit_sign_in("2001:db8:0:3::/64", 1)
+    assert asyncio.run(budget.reserve("2001:db8:0:2::/64", SIZE))
+
+
+def test_a_request_that_is_abandoned_while_it_waits_costs_nothing(
+    classroom: Classroom, site: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def is_waiting() -> bool:
+        return "byte budget" in caplog.text
+
+    async def scenario() -> None:
+        async with open_home(classroom, THREE_FILES._replace(page_wait_s=WAIT_S)) as home:
+            await until_served(home)
+            for _ in range(3):
+                await download(home)
+            abandoned = asyncio.create_task(download(home))
+            await eventually(is_waiting)
+            abandoned.cancel()
+            with patch.object(ByteBudget, "refund", autospec=True, side_effect=ByteBudget.refund) as refund:
+
+                async def is_answered() -> bool:
+                    return refund.call_count == 2  # The first is for the sign-in.
+
+                await home.pair(classroom.students[0], DeviceKey.generate())
+                await eventually(is_answered)
+            assert refund.call_args.args[2] == SIZE
 
     asyncio.run(scenario())
 
