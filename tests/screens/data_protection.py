@@ -28,7 +28,10 @@ async def retention_screens(camera: Camera, window: AppWindow, context: PageCont
         dialog.save_to(Path(folder) / "data.zip")
         await camera.capture_dialog("data-export", window, dialog)
     await camera.capture_dialog("retention", window, RetentionDialog(window, context, 24))
-    leavers = [OverdueLeaverRow(row.person, row.name, row.username, 1, LEFT_AT) for row in students]
+    leavers = [
+        OverdueLeaverRow(row.person, row.name, row.username, 1, LEFT_AT, row is students[-1])
+        for row in students
+    ]
     with patch.object(retention, "load_overdue_leavers", AsyncMock(return_value=leavers)):
         await camera.capture_page("people-leavers", window, Route("people"))
         await camera.capture_dialog("erase-leavers", window, EraseLeaversDialog(window, context, leavers))

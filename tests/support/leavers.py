@@ -1,8 +1,8 @@
 """Makes students leavers who are past the retention period."""
 
-from collections.abc import Iterable
-from contextlib import AbstractContextManager
-from unittest.mock import AsyncMock, patch
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from unittest.mock import AsyncMock, Mock, patch
 
 from lms_desktop.client.audit.retention import set_retention
 from lms_desktop.client.formatting import now_ms
@@ -18,6 +18,12 @@ async def leave(admin: Session, students: Iterable[int]) -> None:
         await set_active(admin, person=student, active=False)
 
 
-def two_months_later(admin: Session) -> AbstractContextManager[object]:
-    """Advance cluster time as one session sees it."""
-    return patch.object(admin, "now_ms", AsyncMock(return_value=now_ms() + 61 * DAY))
+@contextmanager
+def two_months_later(admin: Session) -> Iterator[None]:
+    """Advance cluster time as one session sees it, and the clock that retention checks it against."""
+    later = now_ms() + 61 * DAY
+    with (
+        patch.object(admin, "now_ms", AsyncMock(return_value=later)),
+        patch("lms_desktop.client.audit.retention.time", Mock(time_ns=lambda: later * 1_000_000)),
+    ):
+        yield

@@ -1,5 +1,6 @@
 """Sets the retention period, and erases the students who left longer ago (administrators)."""
 
+import time
 from collections.abc import Callable, Sequence
 
 from lms_desktop.client.audit.erasure import erase, erase_names, find_personal_content
@@ -29,10 +30,14 @@ async def set_retention(session: Session, months: int) -> None:
 
 
 async def load_overdue_leavers(session: Session) -> list[OverdueLeaverRow]:
-    """Return the students whose data is due for erasure, by cluster time."""
+    """Return the students whose data is due for erasure, both by cluster time and by this computer's clock.
+
+    Either can be far ahead, and cluster time can stay there after the clocks have been corrected.
+    """
     if not session.supports(RetentionSet):
         return []
-    return await session.query(list_overdue_leavers, await session.now_ms())
+    now = min(await session.now_ms(), time.time_ns() // 1_000_000)
+    return await session.query(list_overdue_leavers, now)
 
 
 async def load_retention_reminder(session: Session) -> str:

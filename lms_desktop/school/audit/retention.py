@@ -59,13 +59,19 @@ def get_retention(db: Database) -> list[RetentionRow]:
 
 
 class OverdueLeaverRow(Row):
-    """A student whose account was deactivated at the time ``left_at``, by the log entry ``departure``."""
+    """A student whose account was deactivated at the time ``left_at``, by the log entry ``departure``.
+
+    Attributes:
+        predates_recovery: A restore or disaster recovery came later. It may have lost the student's return,
+            or a change of the retention period.
+    """
 
     person: int
     name: str
     username: str
     departure: int
     left_at: int
+    predates_recovery: bool
 
 
 @query
@@ -85,8 +91,12 @@ def list_overdue_leavers(db: Database, now: Timestamp) -> list[OverdueLeaverRow]
             and len(list_name_entries(db, leaver.person)) == 1  # Only the placeholder is left.
         )
 
+    # A clock correction can move a time too far back, so the period starts at the correction instead.
     sql = f"""
-        SELECT p.person, p.name, p.username, d.position AS departure, d.timestamp AS left_at
+        SELECT p.person, p.name, p.username, d.position AS departure,
+            (SELECT max(d.timestamp, coalesce(max(c.timestamp), 0)) FROM school_clock_corrections c
+                WHERE c.position > d.position AND d.timestamp >= c.since - c.ahead) AS left_at,
+            d.position < (SELECT max(position) FROM school_epochs) AS predates_recovery
         FROM school_departures d JOIN school_people p ON p.person = d.person
         WHERE p.role = ? ORDER BY {NAME_ORDER_SQL}"""
     return [

@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
 from lms_desktop.client.audit import erasure as api
 from lms_desktop.client.audit.retention import erase_leavers, set_retention
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.formatting import format_full_date, format_size, normalize_username
+from lms_desktop.client.formatting import format_full_date, format_size, normalize_username, now_ms
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.audit.retention import MAX_RETENTION_MONTHS, OverdueLeaverRow
@@ -255,6 +255,19 @@ class EraseEntryDialog(_EraseDialog):
         self._on_done()
 
 
+def _describe_doubts(leavers: Sequence[OverdueLeaverRow], zone: str) -> str:
+    today = _("By the school's clock, today is {date}. If that is wrong, correct the clock before you erase.")
+    lines = [today.format(date=format_full_date(now_ms(), zone))]
+    if any(leaver.predates_recovery for leaver in leavers):
+        lines.append(
+            _(
+                "Students who left before the school was restored are not selected. Check the retention "
+                "period, and select those who have not returned."
+            )
+        )
+    return "\n".join(lines)
+
+
 class EraseLeaversDialog(_EraseDialog):
     """Previews and erases the students who are past the retention period. Closing it stops the erasure."""
 
@@ -272,7 +285,7 @@ class EraseLeaversDialog(_EraseDialog):
             )
             for row in leavers
         }
-        self.students.set_choices(labels, labels)
+        self.students.set_choices(labels, [row.person for row in leavers if not row.predates_recovery])
         self.students.itemChanged.connect(lambda _item: self._show_preview())
         self._count = label("", "strong")
         self._summary = label("", wrap=True)
@@ -293,6 +306,9 @@ class EraseLeaversDialog(_EraseDialog):
         columns = hbox(form, preview, gap=24)
         columns.setStretch(0, 5)
         columns.setStretch(1, 4)
+        caution = Banner()
+        caution.set_message(_describe_doubts(leavers, context.zone), "warning")
+        self.add(caution)
         self.add(columns)
         self.add_status(self._bar)
         self.on_submit = self._erase

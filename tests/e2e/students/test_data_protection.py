@@ -260,3 +260,11 @@ async def test_without_a_quorum_exports_warn_and_erasures_wait(lab: Classroom, t
         for node in lab.school.nodes[1:]:
             await node.restart()
         await eventually(is_finished)
+
+
+@async_test
+async def test_cluster_time_that_ran_ahead_makes_nobody_overdue(classroom: Classroom) -> None:
+    admin = classroom.admin
+    await leave(admin, [classroom.students[0].person.number])
+    with patch.object(admin, "now_ms", return_value=2 * await admin.now_ms()):
+        assert await load_overdue_leavers(admin) == []

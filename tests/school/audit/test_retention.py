@@ -7,6 +7,7 @@ import pytest
 from lms_desktop.school.audit.audit import Purge, list_name_entries
 from lms_desktop.school.audit.retention import RetentionSet, list_overdue_leavers
 from lms_desktop.school.deadlines import add_months
+from lms_desktop.school.machines.lifecycle import shift_timestamps_back
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people.erasures import erased_username
 from lms_desktop.school.people.people import PersonRename, PersonSetActive
@@ -69,3 +70,30 @@ def test_a_leaver_stays_listed_until_the_last_step_of_their_erasure(room: Classr
         assert overdue(room, 32) == [room.ann]
         room.world.accept(ADMIN, step)
     assert overdue(room, 32) == []
+
+
+def test_a_clock_correction_never_shortens_the_period(room: Classroom) -> None:
+    """After 60 days of holidays, the clocks start a year ahead. The correction takes off both."""
+    world = room.world
+    gap = (60 + 365) * DAY
+    world.now += gap
+    jumped_to = world.now
+    world.accept(ADMIN, PersonSetActive(room.ann, True))
+    world.accept(ADMIN, PersonSetActive(room.ann, False))
+    shift_timestamps_back(world.db, jumped_to, world.now, gap)
+    correction = (world.index + 1, START + 60 * DAY, jumped_to, gap)
+    world.db.execute("INSERT INTO school_clock_corrections VALUES (?, ?, ?, ?)", correction)
+    assert overdue(room, 61) == []
+    assert overdue(room, 92) == [room.ann]
+
+
+def test_a_recovery_casts_doubt_on_earlier_departures(room: Classroom) -> None:
+    def is_in_doubt() -> bool:
+        return list_overdue_leavers(room.world.db, START + 32 * DAY)[0].predates_recovery
+
+    assert not is_in_doubt()
+    room.world.start_epoch()
+    assert is_in_doubt()
+    for active in (True, False):
+        room.world.accept(ADMIN, PersonSetActive(room.ann, active))
+    assert not is_in_doubt()

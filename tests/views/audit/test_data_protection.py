@@ -1,10 +1,12 @@
 """Downloading one's data, and the way from a retention period to erased leavers."""
 
 from pathlib import Path
+from unittest.mock import patch
 
 from PySide6.QtCore import Qt
 
 from lms_desktop.client.people import people
+from lms_desktop.school.audit.retention import OverdueLeaverRow
 from lms_desktop.views.screen.page import Route
 from tests.support.archives import open_archive
 from tests.support.leavers import two_months_later
@@ -51,3 +53,21 @@ def test_an_administrator_is_reminded_and_erases_the_selected_leavers(open_app) 
         ines.wait_for_text("1 student who left is past the retention period.")
     usernames = {row.username for row in ines.run(people.list_accounts(session))}
     assert usernames & {"mia", "yusuf"} == {"yusuf"}
+
+
+def test_those_who_left_before_a_restore_are_not_selected(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    accounts = {row.username: row.person for row in ines.run(people.list_accounts(ines.window.session))}
+    leavers = [OverdueLeaverRow(accounts[name], name, name, 1, 0, name == "mia") for name in ("mia", "yusuf")]
+    with (
+        patch("lms_desktop.client.audit.retention.load_overdue_leavers", return_value=leavers),
+        patch("lms_desktop.views.people.people.load_overdue_leavers", return_value=leavers),
+    ):
+        ines.window.shell.navigate(Route("people"))
+        ines.wait_for_text("2 students who left")
+        ines.press("people.erase_leavers", settle=False)
+        dialog = ines.dialog("erase_leavers")
+    ines.wait_until(lambda: "1 student selected" in ines.visible_text(dialog))
+    assert dialog.students.checked() == [accounts["yusuf"]]
+    assert "before the school was restored" in ines.visible_text(dialog)
+    dialog.reject()
