@@ -24,6 +24,7 @@ OTHER_CONTENT = {
     "Lists the whole class, and says only whom a test is for": "print-run quiz-draft",
     "About a course": """
         draft topic-key copy-links quiz-answer-key practice-key exam-key grading-scheme scheme-conflict-closed
+        import-history
         manual-column subject-without-reports comment rubric code-tests visible-tests question-batch""",
 }
 OTHER_TABLES = {

@@ -77,13 +77,21 @@ class WrittenBackup:
 
 
 def write_backup(
-    folder: Path, source: BackupSource, journal: Path, progress: ProgressCallback, *, keep: int | None
+    folder: Path,
+    source: BackupSource,
+    journal: Path,
+    progress: ProgressCallback,
+    *,
+    keep: int | None,
+    reuse_unchanged: bool = False,
 ) -> WrittenBackup:
     """Write a backup to `folder`, then prune old backups and unreferenced parts.
 
     Args:
         journal: A local file that lets an interrupted backup resume.
         keep: How many of the school's most up-to-date backups to retain, or None to prune nothing.
+        reuse_unchanged: If a backup has the same contents, verify it and return its path instead of adding
+            one, which could push out an older one. The returned header still has the time of this call.
 
     Raises:
         BackupError: The backup failed. Existing backups are unaffected.
@@ -94,7 +102,7 @@ def write_backup(
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
         (school_dir / "parts").mkdir(parents=True, exist_ok=True)
         with folders.write_lock(school_dir) as refresh_lock:
-            return _Writer(school_dir, source, journal, progress, refresh_lock).write(keep)
+            return _Writer(school_dir, source, journal, progress, refresh_lock).write(keep, reuse_unchanged)
     except OSError as error:
         raise _to_backup_error(school_dir, error) from error
 
@@ -121,7 +129,7 @@ class _Writer:
         self._done = 0
         self._total = 0
 
-    def write(self, keep: int | None) -> WrittenBackup:
+    def write(self, keep: int | None, reuse_unchanged: bool) -> WrittenBackup:
         for leftover in (*self._school_dir.glob("*.new"), *self._school_dir.glob("parts/*/*.new")):
             filesystem.remove(leftover, missing_ok=True)
         self._find_reusable_parts()
@@ -141,7 +149,8 @@ class _Writer:
         header = self._source.header
         counts = replace(header.counts, missing=self._source.missing + self._incomplete_blobs)
         header = replace(header, counts=counts)
-        path = self._write_index(header)
+        identical = self._find_identical(header) if reuse_unchanged else None
+        path = identical or self._write_index(header)
         filesystem.remove(self._journal, missing_ok=True)
         if keep is not None:
             self._prune(path, keep)
@@ -240,6 +249,14 @@ class _Writer:
         self._progress(min(self._done, self._total), self._total)
 
     # --- Index and pruning ---
+
+    def _find_identical(self, header: BackupHeader) -> Path | None:
+        """Return the most up-to-date backup if it differs from this one only in its ID and time."""
+        for latest in folders.list_backups(self._school_dir)[:1]:
+            is_same = latest.header and replace(latest.header, id=header.id, created=header.created) == header
+            if is_same and folders.read_index(latest.path).parts == tuple(self._parts.values()):
+                return latest.path
+        return None
 
     def _write_index(self, header: BackupHeader) -> Path:
         path = self._school_dir / folders.index_file_name(header)

@@ -262,7 +262,10 @@ def _write_backup(options: argparse.Namespace, progress: ProgressCallback) -> Wr
     source = LedgerSource(data_dir, time.time_ns() // 1_000_000)
     source.missing += missing_values
     try:
-        backup = write_backup(folder, source, data_dir / JOURNAL_FILE, progress, keep=keep)
+        # The node's own backups always rotate, so that erased data leaves them in time.
+        backup = write_backup(
+            folder, source, data_dir / JOURNAL_FILE, progress, keep=keep, reuse_unchanged=not options.lines
+        )
         last_backup.save(data_dir, BackupRecord(backup.header.created, backup.header.machine))
     finally:
         source.close()

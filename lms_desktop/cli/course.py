@@ -84,6 +84,11 @@ def _build_parser() -> argparse.ArgumentParser:
     importing.add_argument("course", metavar="COURSE", help=_("the course's code or ID"))
     importing.add_argument("--drafts", action="store_true", help=_("publish nothing"))
     importing.add_argument(
+        "--restore-deleted",
+        action="store_true",
+        help=_("also add what staff have deleted since an earlier import"),
+    )
+    importing.add_argument(
         "--shift-days", type=int, metavar="DAYS", help=_("move all dates by this many days")
     )
 
@@ -220,7 +225,7 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         source = await read_course(options.file, Path(scratch), show_progress, choose=choose)
         if options.chapters and kind not in (ChoiceKind.CHAPTERS, ChoiceKind.LESSONS):
             raise InvalidInputError(_("This has no chapters or lessons to choose. Leave out --chapters."))
-        job = CourseImport(session, course.course, source)
+        job = CourseImport(session, course.course, source, restore_deleted=options.restore_deleted)
         preview = await job.preview()
         if kind is ChoiceKind.LESSONS:  # Without their questions, lessons are empty.
             await job.require_room()

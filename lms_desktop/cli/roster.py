@@ -58,6 +58,9 @@ def main(arguments: Sequence[str]) -> int:
         metavar="MAX",
         help=_("remove the people who have left, but stop if there are more than MAX"),
     )
+    command.add_argument(
+        "--reactivate", action="store_true", help=_("reactivate the deactivated accounts that the file lists")
+    )
     return run_signed_in(parse_arguments(parser, arguments))
 
 
@@ -114,6 +117,10 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
     if session.person.role is not Role.ADMINISTRATOR:
         raise ExitError(ExitStatus.NOT_ALLOWED, _("Run this command with an administrator's credentials."))
     plan = await _preview(session, options)
+    deactivated = []
+    if not options.reactivate:  # An administrator may have locked them out.
+        deactivated = [change.account for change in plan.changed if not change.account.active]
+        plan.changed = [change for change in plan.changed if change.account.active]
     problems = _row_problems(plan)
     leavers = _confirm_leavers(plan, options.remove_leavers, problems)
     ended = await importer.preview_roster_departures(session, plan, leavers)
@@ -145,6 +152,7 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         "changed": [_change_as_json(change) for change in plan.changed],
         "unchanged": len(plan.unchanged),
         "inactive": sum(not entry.active for entry in plan.skipped),
+        "kept_deactivated": [account.username for account in deactivated],
         "leavers": [leaver.account.username for leaver in plan.departed],
         "removes_leavers": bool(leavers),
         "ended_enrolments": len(ended),
@@ -152,6 +160,8 @@ async def _import(session: Session, options: argparse.Namespace) -> CommandRepor
         "invitations": [str(path) for path in files.paths],
     }
     lines = _describe(plan, bool(leavers), len(ended))
+    kept = _("{name} ({username}) stays deactivated. Use --reactivate if they have returned.")
+    lines += [kept.format(name=account.name, username=account.username) for account in deactivated]
     lines += [_("Invitations: {path}").format(path=path) for path in files.paths]
     return CommandReport(result, lines + problems, error)
 

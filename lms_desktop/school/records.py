@@ -156,7 +156,7 @@ class RecordContent(ItemPlaintext):
     MERGED: ClassVar[bool] = False
     """Readers merge all its versions, so apps never drop one in favour of a newer one."""
     OUTLIVES_AUTHOR: ClassVar[bool] = False
-    """Students' results depend on it, so erasing its author keeps it, as for every per-student record."""
+    """Others depend on it, so erasing its author keeps it, as for every per-student record."""
 
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):

@@ -413,3 +413,21 @@ def test_folder_with_two_schools_is_ambiguous(tmp_path: Path) -> None:
     with pytest.raises(BackupError, match="more than one school"):
         folders.latest_backup(share)
     assert folders.latest_backup(written.path.parent) == written.path
+
+
+def test_repeating_a_backup_pushes_out_no_older_one_but_repairs_damage(tmp_path: Path) -> None:
+    school = source_with_files()
+
+    def repeat() -> Path:
+        school.next_day()
+        return write_backup(
+            tmp_path, school, tmp_path / "journal", check_progress, keep=2, reuse_unchanged=True
+        ).path
+
+    older = repeat()
+    school.add_file(9)
+    newer = repeat()
+    assert repeat() == newer
+    assert [listing.path for listing in folders.list_backups(tmp_path)] == [newer, older]
+    folders.part_path(newer.parent, folders.read_index(newer).parts[0].hash).unlink()
+    folders.verify_backup(repeat(), check_progress, None)

@@ -23,7 +23,7 @@ BACKUP_SCRIPT = f"""
 import sys
 from lms_desktop.cli import admin
 from tests.backup.fake_source import source_with_files
-school = source_with_files(1)
+school = source_with_files(2)
 for _ in range({NIGHTS}):
     school.next_day()
 admin.LedgerSource = lambda data, now_ms: school

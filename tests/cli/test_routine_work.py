@@ -16,12 +16,20 @@ import pytest
 from lms_desktop.cli.main import main
 from lms_desktop.cli.reporting import printable
 from lms_desktop.client.attendance.lesson_key import LessonKey
+from lms_desktop.client.audit import erasure
+from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import create_course
+from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.people import people
+from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.records import delete_records, load_records
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import open_invitation
 from lms_desktop.school.attendance.attendance import Mark
+from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.import_history import ImportHistory
+from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.system import filesystem
 from tests.e2e.conftest import classroom as classroom
 from tests.e2e.conftest import lab as lab
@@ -142,6 +150,12 @@ async def release_grade(room: Classroom) -> None:
     await grades.release_grades(room.instructor, preview=preview)
 
 
+async def reset_passphrase(room: Classroom) -> Session:
+    accounts = {row.person: row for row in await people.list_accounts(room.admin)}
+    invitation = await people.reinvite(room.admin, person=accounts[room.instructor.person.number])
+    return await room.school.first_sign_in(room.school.nodes[0], invitation)
+
+
 def test_a_roster_is_previewed_then_imported_once(shell: Shell) -> None:
     assert shell.run_without_writes(f"{IMPORT} --dry-run")["new"] == ["zoe", "layla", "ravi"]
     assert not Path("codes").exists()
@@ -183,6 +197,17 @@ def test_leavers_go_only_on_request_within_a_limit_and_with_a_clean_roster(shell
     shell.run(f"{IMPORT} --remove-leavers 2")
     assert shell.pupils() == ["zoe"]
     shell.run_without_writes(f"{IMPORT} --remove-leavers 2")
+
+
+def test_a_deactivated_account_is_reactivated_only_on_request(shell: Shell) -> None:
+    admin = shell.room.admin
+    Path("roster.csv").write_text("username,name,role,email\nzoe,Zoe Quist,student,z@example.org\n", "utf-8")
+    shell.run(IMPORT)
+    (zoe,) = (row.person for row in asyncio.run(people.list_accounts(admin)) if row.username == "zoe")
+    asyncio.run(people.set_active(admin, person=zoe, active=False))
+    assert shell.run_without_writes(IMPORT)["kept_deactivated"] == ["zoe"]
+    shell.run(f"{IMPORT} --reactivate")
+    assert shell.pupils() == ["zoe"]
 
 
 def test_a_malformed_roster_is_reported_and_nothing_is_guessed(shell: Shell) -> None:
@@ -261,6 +286,48 @@ def test_a_course_is_created_and_filled_once(shell: Shell) -> None:
     assert again["shift_days"] == 7
 
 
+def test_importing_again_brings_back_nothing_that_staff_have_removed(shell: Shell) -> None:
+    staff = shell.room.instructor
+    course = int(shell.run("course create BIO Biology", user="instructor")["id"])
+
+    async def keep_only_the_essay() -> None:
+        for kind in (QuizDraft, AssignmentRubric):
+            await delete_records(staff, [each.row for each in await load_records(staff, kind, course=course)])
+        for draft in await drafts.list_drafts(staff, course=course):
+            if draft.content.title != "Essay":
+                await drafts.delete_draft(staff, draft=draft)
+        bank = ItemBank(staff, course)
+        await bank.load()
+        await bank.change(dict.fromkeys(bank.items))
+        replaces, _scheme = await load_latest_scheme(staff, course)
+        await store_scheme(staff, course, await load_default_scheme(staff, course), replaces)
+
+    pack(Path("course.imscc"), canvas_course())
+    fill = "course import BIO course.imscc"
+    first = shell.run(f"{fill} --drafts", user="instructor")["counts"]
+    asyncio.run(keep_only_the_essay())
+    assert shell.run_without_writes(fill, user="instructor")["counts"]["skipped"] == sum(first.values()) - 1
+    shell.run(f"{fill} --restore-deleted", user="instructor")
+    assert shell.run_without_writes(fill, user="instructor")["counts"]["skipped"] == first["skipped"]
+
+
+def test_the_import_history_admits_new_items_and_is_never_taken_for_empty(shell: Shell) -> None:
+    room = shell.room
+    fill = "course import T-1 notes"
+    Path("notes").mkdir()
+    for name in ("first", "second"):
+        Path("notes", f"{name}.txt").write_text(name)
+        shell.run(fill, user="instructor")
+        (draft,) = asyncio.run(drafts.list_drafts(room.instructor, course=room.course))
+        assert name in draft.content.title
+        asyncio.run(drafts.delete_draft(room.instructor, draft=draft))
+    history = asyncio.run(load_records(room.instructor, ImportHistory, course=room.course))
+    erasable = asyncio.run(erasure.find_personal_content(room.admin, person=room.instructor.person.number))
+    assert {each.row.position for each in history}.isdisjoint(erasable.own)
+    shell.save_credentials("instructor", asyncio.run(reset_passphrase(room)))
+    shell.run_without_writes(fill, user="instructor", status=5)
+
+
 def test_only_instructors_export_and_a_full_disk_keeps_the_old_file(
     shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -291,13 +358,8 @@ def test_only_instructors_export_and_a_full_disk_keeps_the_old_file(
 def test_an_export_with_unreadable_grades_is_no_success(shell: Shell) -> None:
     room = shell.room
 
-    async def reset_passphrase() -> Session:
-        accounts = {row.person: row for row in await people.list_accounts(room.admin)}
-        invitation = await people.reinvite(room.admin, person=accounts[room.instructor.person.number])
-        return await room.school.first_sign_in(room.school.nodes[0], invitation)
-
     asyncio.run(release_grade(room))
-    shell.save_credentials("instructor", asyncio.run(reset_passphrase()))
+    shell.save_credentials("instructor", asyncio.run(reset_passphrase(room)))
     assert shell.run("export grades T-1 out.csv", user="instructor", status=9)["result"]["unreadable"]
 
 
@@ -311,7 +373,9 @@ def test_a_backup_has_a_dry_run_and_reports_a_full_disk(shell: Shell) -> None:
     failed = run_python(no_space + script)
     assert failed.returncode == 8
     assert json.loads(failed.stdout)["error"]["code"] == "disk_full"
-    assert Path(json.loads(run_python(script).stdout)["result"]["file"]).is_file()
+    written = json.loads(run_python(script).stdout)["result"]["file"]
+    assert Path(written).is_file()
+    assert json.loads(run_python(script).stdout)["result"]["file"] == written
 
 
 def test_a_backup_that_lacks_files_is_no_success(shell: Shell) -> None:

@@ -1,7 +1,8 @@
 """Writes a course model into a course.
 
-There is no journal. Items have the same plan IDs in every import and questions are compared by content, so
-each step looks at the course and writes only what it lacks. Any instructor can resume on any computer.
+Items have the same plan IDs in every import and questions are compared by content, so each step looks at the
+course and writes only what it lacks. Any instructor can resume on any computer. The last step extends the
+course's `ImportHistory`.
 """
 
 import asyncio
@@ -38,7 +39,7 @@ from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import read_limited
 from lms_desktop.client.import_export.plan_ids import load_stable_ids
 from lms_desktop.client.import_export.reading import CheckedCourse
-from lms_desktop.client.quizzes.bank.bank import ItemBank
+from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
 from lms_desktop.client.records import decrypt_records, load_records, save_record
 from lms_desktop.client.session import Session, WriteResult, rejection_error
@@ -56,6 +57,7 @@ from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 from lms_desktop.school.grading.rubrics import AssignmentRubric
+from lms_desktop.school.import_history import MAX_IMPORTED_KEYS, ImportHistory
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 from lms_desktop.school.quizzes.bank import BankBatch, QuizDraft
 from lms_desktop.school.records import RecordContent, RecordRow, list_records
@@ -100,9 +102,16 @@ async def require_lesson_support(session: Session) -> None:
 
 
 class CourseImport:
-    """One export and the course that it goes into."""
+    """One export and the course that it goes into.
 
-    def __init__(self, session: Session, course: int, source: CheckedCourse) -> None:
+    Args:
+        restore_deleted: Also add what an earlier import added and staff have removed since.
+    """
+
+    def __init__(
+        self, session: Session, course: int, source: CheckedCourse, *, restore_deleted: bool = True
+    ) -> None:
+        self._restores_deleted = restore_deleted
         self._session = session
         self._course = course
         self._files = source.files
@@ -114,6 +123,7 @@ class CourseImport:
         self._present: set[int] = set()  # plan IDs
         self._question_ids: dict[int, int] = {}  # bank IDs by index in the model
         self._image_urls: dict[str, str] = {}
+        self._history: set[int] = set()
 
     async def preview(self) -> ImportExportReport:
         """Return what `run` would do, without writing anything."""
@@ -187,11 +197,13 @@ class CourseImport:
                     item = self._with_supported_type(replace(item, notes=()))
                     item = await self._store_images(self._with_supported_dates(item))
                     await self._add_item(item, options)
+                    self._present.add(item.plan_id)
                 except _ITEM_ERRORS as error:
                     item = item.skipped(str(error))
                 if item.notes:
                     rows.append(item.report_row)
         await self._add_grading()
+        await self._extend_history()
         return ImportExportReport(tuple(rows), tuple(notes))
 
     async def _records(self, kind: type[RecordContent]) -> list[RecordRow]:
@@ -222,6 +234,41 @@ class CourseImport:
         await self._bank.load()
         self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank)
         await self._protect_answers()
+        history = await load_records(
+            session, ImportHistory, course=course, skip_locked=self._restores_deleted
+        )
+        self._history = {key for record in history for key in record.content.keys}
+        if not self._restores_deleted:
+            self._skip_deleted()
+
+    def _is_left_alone(self, key: int) -> bool:
+        """Return whether an item or question must stay as staff have left it since an earlier import."""
+        return not self._restores_deleted and key in self._history
+
+    def _skip_deleted(self) -> None:
+        reason = _("It was imported before, and has been deleted or changed since.")
+        items = list(self._model.items)
+        for index, item in enumerate(items):
+            if item.plan_id not in self._present and self._is_left_alone(item.plan_id):
+                items[index] = item.skipped(reason)
+        questions = list(self._model.questions)
+        for index, question in self._new_questions().items():
+            if self._is_left_alone(_history_key(question)):
+                questions[index] = replace(questions[index], item=None, notes=(reason,))
+        self._model = replace(self._model, items=tuple(items), questions=tuple(questions))
+
+    def _imported_keys(self) -> set[int]:
+        questions = [self._model.questions[index].item for index in self._question_ids]
+        items = self._present.intersection(item.plan_id for item in self._model.items)
+        return items | {_history_key(question) for question in questions if question}
+
+    async def _extend_history(self) -> None:
+        if not self._session.supports(ImportHistory):
+            return
+        keys = sorted(await asyncio.to_thread(self._imported_keys) - self._history)
+        for start in range(0, len(keys), MAX_IMPORTED_KEYS):
+            part = ImportHistory(tuple(keys[start : start + MAX_IMPORTED_KEYS]))
+            await self._commit(await save_record(self._session, part, course=self._course, slot=random_id()))
 
     async def _protect_answers(self) -> None:
         """Make drafts of practice quizzes that could show the questions of the course's other quizzes."""
@@ -378,6 +425,8 @@ class CourseImport:
         course = self._course
         ids = await self._stable_ids()
         for item in self._model.items:
+            if self._is_left_alone(item.plan_id):
+                continue
             if item.rubric and item.assignment and (key := ids.get(item.plan_id)):
                 address = (session.person.number, course, key)
                 if not await session.query(list_records, AssignmentRubric.TYPE, *address):
@@ -401,14 +450,15 @@ class CourseImport:
             ManualColumn
         )
         default = await load_default_scheme(self._session, self._course)
-        is_new = scheme == default and not has_other_work
+        is_repeat = any(self._is_left_alone(item.plan_id) for item in self._model.items)
+        is_new = scheme == default and not has_other_work and not is_repeat
         if is_new:
             scheme = self._source_settings(default)
         if not self._session.supports(scheme):
             scheme = replace(scheme, late=LatePolicy(scheme.late.per_day, scheme.late.limit))
         ruled = {rule.item for rule in scheme.rules}
         for rule in source.rules:
-            if rule.item not in ids or ids[rule.item] in ruled:
+            if rule.item not in ids or ids[rule.item] in ruled or self._is_left_alone(rule.item):
                 continue
             if rule.category is not None and not is_new:
                 category = source.categories[rule.category]
@@ -455,6 +505,10 @@ def _topic_as_page(item: CourseItem) -> CourseItem:
         _("Its prompt becomes a page. Discussions need every computer to be updated."),
         *dropped_settings({_("grading"): item.assignment.points}),
     )
+
+
+def _history_key(question: QuizItem) -> int:
+    return int.from_bytes(content_key(question)[:6])
 
 
 def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:

@@ -1,0 +1,24 @@
+"""What imports have added to a course, which tells deleted items from those that were never imported."""
+
+from typing import Annotated, Final
+
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import RecordContent, RecordPolicy
+from lms_desktop.school.schema import length_range
+from lms_desktop.wire import Count
+
+MAX_IMPORTED_KEYS: Final = 5_000
+
+
+class ImportHistory(RecordContent):
+    """The plan IDs of imported items, and the first 48 bits of the `content_key` of imported questions.
+
+    Records are immutable and have random slots. A course's history is their union, and a copy has none.
+    """
+
+    TYPE = "import-history"
+    POLICY = RecordPolicy(N_("List of imported items"), Changes.MATERIALS, versions=1, audited=False, since=2)
+    OUTLIVES_AUTHOR = True
+
+    keys: Annotated[tuple[Count, ...], length_range(0, MAX_IMPORTED_KEYS)]
