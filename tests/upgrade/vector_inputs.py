@@ -9,13 +9,17 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.assessment.grading_scheme import (
+    NO_TERM,
     GradeCategory,
     GradeItemRule,
     GradingScheme,
+    Holiday,
     LatePolicy,
     ScaleStep,
+    TermWeight,
 )
 from lms_desktop.assessment.items import AnyBody, QuizItem
+from lms_desktop.assessment.paper.responses import read_answers
 from lms_desktop.assessment.prompts import AlgebraicForm, Response
 from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings, RandomDraw, build_quiz
 from lms_desktop.assessment.rubrics import (
@@ -40,10 +44,12 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading.rubric_scores import rescore_grade
-from lms_desktop.school.courses.assignments import Assignment
-from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, from_local
-from tests.support.quiz_items import ITEMS, answers
-from tests.upgrade.vectors import Answer, Attempts, Draw, Inputs, RubricGrade, Total, Work
+from lms_desktop.school.courses.assignments import Assignment, SubmissionType
+from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, from_local, to_local
+from lms_desktop.school.gradebook.terms import SchoolTerm
+from tests.support.answer_pages import scanned_page
+from tests.support.quiz_items import ITEMS, answers, sample_quiz
+from tests.upgrade.vectors import Answer, Attempts, Draw, Inputs, PaperScript, RubricGrade, Total, Work
 
 Named = Iterator[tuple[str, Inputs]]
 
@@ -106,6 +112,21 @@ EXPRESSIONS: dict[tuple[str, AlgebraicForm], str] = {
     ("4x(x+2)", "factorised"): "(x+2)4x;2x(2x+4);4(x²+2x);2x(x+x+4)",
     ("(x²+1)(x²-1)", "factorised"): "(x²+1)(x-1)(x+1);-(1-x²)(1+x²);(x-1)(x³+x²+x+1)",
 }
+LOCALES = ("en_US", "es_ES", "es_MX", "pt_BR", "fr_FR", "de_CH", "ar_EG", "ar_MA", "hi_IN")
+LOCAL_NUMBERS = {
+    "25000": "25.000;25,000;25 000;25'000;25.000.;25.000,0;25,000.0;٢٥٬٠٠٠;२५,०००",
+    "1.5": "1,5;1.5;1,500;1.500;١٫٥;१.५",
+    "150000": "1,50,000",
+}
+LOCAL_TEXTS = {
+    "Pérou": "Perou;PÉROU;Pèrou",
+    "año": "ano;AÑO",
+    "أحمد": "احمد;أَحْمَد;أحـمد",
+    "مدرسة": "مدرسه",
+    "ज़मीन": "जमीन;जमन",
+    "3.5": "٣٫٥;३.५",
+    "90°": "90º",
+}
 CHOICE = SingleChoice(answers(right=100, half=50, wrong=0, penalised=-50))
 SCALES = (UNSCALED, UNSCALED, PointScale(1, 3), PointScale(5, 2), PointScale(7, 10))
 RUBRIC = Rubric(
@@ -121,7 +142,18 @@ RUBRIC = Rubric(
 
 def vector_inputs() -> dict[str, Inputs]:
     random = Random(1)
-    return dict([*_draws(), *_typed_answers(), *_chosen_answers(), *_attempts(random), *_grades(random)])
+    return dict(
+        [
+            *_draws(),
+            *_typed_answers(),
+            *_numeric_settings(),
+            *_local_answers(),
+            *_chosen_answers(),
+            *_scripts(),
+            *_attempts(random),
+            *_grades(random),
+        ]
+    )
 
 
 def _draws() -> Named:
@@ -141,10 +173,12 @@ def _draws() -> Named:
             yield f"{name} draw, shuffling {questions=} {options=}, {student=}", draw
 
 
-def _typed(name: str, body: AnyBody, texts: str, question: str = "?", *, comma: bool = False) -> Named:
+def _typed(
+    name: str, body: AnyBody, texts: str, question: str = "?", *, comma: bool = False, locale: str = ""
+) -> Named:
     item = QuizItem(question, body, 1000)
     for text in texts.split(";"):
-        yield f"{name}: {text}", Answer(item, Response(0, (text,), decimal_comma=comma))
+        yield f"{name}: {text}", Answer(item, Response(0, (text,), decimal_comma=comma, locale=locale))
 
 
 def _typed_answers() -> Named:
@@ -175,6 +209,56 @@ def _typed_answers() -> Named:
     yield from _typed("whole n", whole, "-1.5(-2)^n;3*2^(n-1)")
     simplified = Algebraic(_accepting("2(x+1)²/3"), simplified=True)
     yield from _typed("simplified", simplified, "⅔(1+x)^2;4(x+1)²/6;(2x²+4x+2)/3")
+
+
+def _numeric_settings() -> Named:
+    hundredths = Numeric((NumericAnswer("0.5"),), percent_is_hundredths=True)
+    yield from _typed("hundredths 0.5", hundredths, PERCENTAGES)
+    relative = Numeric((NumericAnswer("-200", "5", is_relative=True),))
+    yield from _typed("within 5%", relative, "-211;-210;-190;-189;200")
+    for percent in (0, 25, 100):
+        penalty = percent * FULL_CREDIT // 100
+        body = Numeric((NumericAnswer("1204.5"),), significant_figures=3, figures_penalty=penalty)
+        yield from _typed(f"figures penalty {percent}%", body, "1.20e3;1200;1.2e3;1204.5;1210;2409/2")
+
+
+def _local_answers() -> Named:
+    for locale, (key, texts) in product(LOCALES, LOCAL_NUMBERS.items()):
+        yield from _typed(f"{locale} number {key}", Numeric((NumericAnswer(key),)), texts, locale=locale)
+    for locale in LOCALES:
+        expression = Algebraic(_accepting("3x/2"))
+        yield from _typed(f"{locale} 3x/2", expression, "1,5x;1.500x;1,500x;٣x/٢", locale=locale)
+    price = Numeric((NumericAnswer("12"),), (NumericUnit("S/"),))
+    yield from _typed("es_PE price", price, "S/12;S/ 12.00;S/.12;$12", locale="es_PE")
+    for ignore_accents, (key, texts) in product((False, True), LOCAL_TEXTS.items()):
+        body = ShortAnswer(_accepting(key), ignore_accents=ignore_accents)
+        yield from _typed(f"{ignore_accents=} {key}", body, texts)
+    item = QuizItem("?", Numeric((NumericAnswer("25000"),)))
+    response = Response(0, ("25.000",), locale="es_MX")
+    attempts = tuple(((response, ResponseMark(locale=locale)),) for locale in ("", "es_ES"))
+    yield "locale of a mark", Attempts(QuizSettings(), (item,), (), attempts)
+
+
+def _scripts() -> Named:
+    settings = QuizSettings(shuffle_questions=True, shuffle_options=True)
+    content = sample_quiz("single_choice", "matching", "essay", settings=settings).content()
+    seed = bytes(32)
+    prompts = content.draw(seed)
+    clear = scanned_page(1, prompts, {"single_choice": "Venus"})
+    scans = {
+        "clear": (clear,),
+        "unclear": (scanned_page(1, prompts, {"single_choice": "Venus"}, ["single_choice"]),),
+        "two marks": (scanned_page(1, prompts, {"single_choice": "Venus Mercury"}),),
+        "rescanned": (replace(clear, id=2),),
+        "scanned twice": (clear, replace(clear, id=2)),
+        "missing": (),
+    }
+    decisions = tuple(
+        field.decide([0]) for answer in read_answers(prompts, [clear]) for field in answer.bubbles
+    )
+    for name, pages in scans.items():
+        yield f"script: {name}", PaperScript(content, seed, pages)
+        yield f"decided script: {name}", PaperScript(content, seed, pages, decisions)
 
 
 def _accepting(key: str) -> tuple[WeightedAnswer, ...]:
@@ -228,12 +312,51 @@ def _grades(random: Random) -> Named:
     for number in range(40):
         grade = replace(_rubric_grade(random), scale=random.choice(SCALES))
         yield f"rubric {number}", RubricGrade(_assignment(random, 0, "UTC", RUBRIC.points), grade)
+        assert grade.rubric is not None
+        criteria = tuple(
+            replace(old, points=old.points * 2 // 3).keeping_share(old) for old in RUBRIC.criteria
+        )
+        reweighted = replace(grade.rubric, rubric=Rubric(criteria))
+        assignment = _assignment(Random(number), 0, "UTC", RUBRIC.points)
+        yield f"reweighted rubric {number}", RubricGrade(assignment, replace(grade, rubric=reweighted))
     for number in range(80):
         zone = random.choice(("Europe/Oslo", "America/New_York", "UTC"))
         friday = from_local(random.choice((datetime(2025, 3, 28, 9), datetime(2025, 10, 24, 23, 59))), zone)
         work = tuple(_work(random, friday + week * 7 * DAY, zone) for week in (-3, -1, 0, 0, 1, 9))
         absences = () if number % 8 else ((friday - 8 * DAY, friday - DAY),)
-        yield f"total {number}", Total(_scheme(random, len(work)), zone, friday + 30 * DAY, absences, work)
+        total = Total(_scheme(random, len(work)), zone, friday + 30 * DAY, absences, work)
+        yield f"total {number}", total
+        yield f"total {number} with a calendar", _with_calendar(Random(number), total, friday)
+
+
+def _with_calendar(random: Random, total: Total, friday: int) -> Total:
+    """Add terms, skipped days, granted time and other ways to hand in. A term ends on `friday`."""
+    day = to_local(friday, total.zone).toordinal()
+    terms = (SchoolTerm(101, "Year", "1", day - 14, day), SchoolTerm(102, "Year", "2", day + 7, day + 90))
+    late = replace(
+        total.scheme.late,
+        zone=total.zone,
+        excuses_granted_time=random.random() < 0.7,
+        skipped_weekdays=random.choice(((), (5, 6), (4, 5))),
+        holidays=random.choice(((), (Holiday(day + 3, day + 8),))),
+    )
+    chosen_terms = (None, None, None, NO_TERM, 101, 102)
+    scheme = replace(
+        total.scheme,
+        late=late,
+        rules=tuple(replace(rule, term=random.choice(chosen_terms)) for rule in total.scheme.rules),
+        weighted_by_term=random.random() < 0.6,
+        term_weights=(TermWeight(101, 3500), TermWeight(102, 6000))[: random.choice((1, 2, 2, 2))],
+    )
+
+    def vary(work: Work) -> Work:
+        if random.random() < 0.3:
+            submission_type = random.choice(list(SubmissionType))
+            return replace(work, assignment=replace(work.assignment, submission_type=submission_type))
+        return replace(work, granted=((work.submitted, work.submitted - HOUR),)) if work.submitted else work
+
+    overrides = tuple((term, random.choice((None, None, None, 8150))) for term in terms)
+    return replace(total, scheme=scheme, work=tuple(map(vary, total.work)), terms=overrides)
 
 
 def _assignment(random: Random, due: int, zone: str, points: int) -> Assignment:

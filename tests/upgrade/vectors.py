@@ -14,6 +14,7 @@ import msgspec
 from lms_desktop.assessment.attempt_scores import ResponseMark, attempt_total, counted_attempt, score_response
 from lms_desktop.assessment.grading_scheme import GradingScheme
 from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.paper.responses import BubbleDecision, read_answers
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.quiz import QuizContent, QuizSettings
 from lms_desktop.client.encryption import GradeContent
@@ -32,6 +33,9 @@ from lms_desktop.school.courses.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses.courses import Course, CourseRow
 from lms_desktop.school.deadlines import Absences
 from lms_desktop.school.gradebook.gradebook import FINAL_OVERRIDE
+from lms_desktop.school.gradebook.terms import SchoolTerm
+from lms_desktop.school.lateness import GrantedTime
+from lms_desktop.school.paper.scripts import ScriptPage
 
 CORRECTIONS = Path(__file__).with_name("score_corrections.toml")
 NEEDS_REVIEW = "review"
@@ -95,30 +99,45 @@ class Work(msgspec.Struct, omit_defaults=True):
     submitted: int | None = None
     extended: int | None = None
     exempt: bool = False
+    granted: tuple[tuple[int, int], ...] = ()
 
 
 class Total(msgspec.Struct, tag="total"):
-    """Gives a student's course total, its label, and [points, days late, deduction] for each assignment."""
+    """Gives a student's course total, its label, and [points, days late, deduction] for each assignment.
+
+    The total of each of `terms` follows. They are paired with the percentage that overrides it, if any.
+    """
 
     scheme: GradingScheme
     zone: str
     now: int
     absences: Absences
     work: tuple[Work, ...]
+    terms: tuple[tuple[SchoolTerm, int | None], ...] = ()
 
     def compute(self) -> Any:
         course = CourseRow(1, 1, Course("", "", ""), False, 1, True, False, False, 1, 0, len(self.work))
         columns = [self._column(number, work.assignment) for number, work in enumerate(self.work, 1)]
         override = GradeItem("", 0, self.scheme.rule_for(FINAL_OVERRIDE))
-        book = Gradebook(course, self.scheme, None, (*columns, override), ())
-        cells = (*map(self._cell, self.work), GradebookCell())
-        line = calculate_line(book, GradebookLine(1, "", "", cells), self.now)
+        cells = list(map(self._cell, self.work))
+        for term, percent in self.terms:
+            columns.append(GradeItem("", 0, self.scheme.rule_for(term.id), is_term_override=True))
+            mark = GradeMark(score=None if percent is None else Score(percent, override.scale))
+            cells.append(GradebookCell(mark, mark))
+        terms = tuple(term for term, _percent in self.terms)
+        book = Gradebook(course, self.scheme, None, (*columns, override), (), terms=terms)
+        line = calculate_line(book, GradebookLine(1, "", "", (*cells, GradebookCell())), self.now)
         assert line.total is not None
         parts = [
             [cell.released.points, cell.released.days_late, part.penalty]
             for cell, part in zip(line.cells, line.total.contributions, strict=False)
         ]
-        return [line.percent, self.scheme.scale_label(line.percent), parts]
+        return [
+            line.percent,
+            self.scheme.scale_label(line.percent),
+            parts,
+            *(term.percent for term in line.terms),
+        ]
 
     def _column(self, number: int, content: Assignment) -> GradeItem:
         row = AssignmentRow(1, number, number, content, False, False, 0, 0, number)
@@ -128,7 +147,12 @@ class Total(msgspec.Struct, tag="total"):
         score = Score.of(work.grade, work.grade.scale, work.submitted) if work.grade else None
         mark = GradeMark(exempt=work.exempt, score=score)
         return GradebookCell(
-            mark, mark, submitted=work.submitted is not None, extended=work.extended, absences=self.absences
+            mark,
+            mark,
+            submitted=work.submitted is not None,
+            extended=work.extended,
+            absences=self.absences,
+            granted=GrantedTime(work.granted),
         )
 
 
@@ -142,7 +166,22 @@ class RubricGrade(msgspec.Struct, tag="rubric"):
         return rescore_grade(self.grade.at_scale(self.assignment.scale), self.assignment.points).points
 
 
-Inputs = Draw | Answer | Attempts | Total | RubricGrade
+class PaperScript(msgspec.Struct, tag="paper"):
+    """Gives [printed number, item, values, the state of each field] for each question of a script."""
+
+    content: QuizContent
+    seed: bytes
+    pages: tuple[ScriptPage, ...]
+    decisions: tuple[BubbleDecision, ...] = ()
+
+    def compute(self) -> Any:
+        return [
+            [answer.number, answer.prompt.item, list(answer.response.values), list(answer.origin.states)]
+            for answer in read_answers(self.content.draw(self.seed), self.pages, self.decisions)
+        ]
+
+
+Inputs = Draw | Answer | Attempts | Total | RubricGrade | PaperScript
 
 
 class Vector(msgspec.Struct):

@@ -13,7 +13,10 @@ import msgspec
 
 from lms_desktop.assessment.items import BODY_TYPES
 from lms_desktop.client import signin
+from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.courses import course, drafts
+from lms_desktop.client.courses.granted_time import load_granted_time
+from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import grades, returned_files
@@ -24,7 +27,8 @@ from lms_desktop.client.people.people import list_accounts
 from lms_desktop.client.quizzes.attempt import resume_attempt
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.review import load_own_review
-from lms_desktop.client.records import load_records
+from lms_desktop.client.records import load_records, read_blob
+from lms_desktop.client.report_cards.own_cards import load_own_cards
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.answer_autosaves import load_local_answers
@@ -32,7 +36,9 @@ from lms_desktop.client.tutor.conversations import list_course_exchanges
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.school.audit.retention import get_retention
 from lms_desktop.school.machines.lifecycle import RulesUpgrade
+from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.records import RECORD_TYPES
 from lms_desktop.school.rules import COMMAND_SPECS, active_rules_version
 from lms_desktop.trust.envelope import Envelope, ErasedPayload, decode_payload
@@ -76,11 +82,17 @@ async def observe(node: DemoNode, golden: GoldenSchool) -> dict[str, Any]:
         | await _graded_work(staff, student, golden.ids)
         | await _unfinished_work(student, golden.ids)
     )
+    if "topic" in golden.ids:  # 0.1.0 has none of these.
+        seen |= await _rules_version_2(staff, student, golden.ids)
     for reader, session in {"staff": staff, "student": student}.items():
         book = await load_gradebook(session, course=golden.ids["course"])
         seen[f"totals for {reader}"] = {
             line.username: [line.total and line.total.percent, line.percent] for line in book.lines
         }
+        for index, term in enumerate(book.terms):
+            seen[f"{term.name} for {reader}"] = {
+                line.username: line.terms[index].percent for line in book.lines
+            }
         seen[f"grades for {reader}"] = {
             f"{line.username}: {column.title}": [
                 cell.latest.points,
@@ -155,6 +167,30 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
                 await returned_files.open_returned_files(staff, grade.returned)
             )
             seen[f"feedback for {row.name}"] = [grade.feedback, returned]
+    return seen
+
+
+async def _rules_version_2(staff: Session, student: Session, ids: dict[str, int]) -> dict[str, Any]:
+    register = await load_register(staff, course=ids["course"])
+    (script,) = await load_records(student, Script, course=ids["course"], assignment=ids["paper quiz"])
+    (granted,) = (await load_granted_time(staff, [ids["timed quiz"]], [student.person.number])).values()
+    seen: dict[str, Any] = {
+        "locales": [staff.school_locale.tag, (await course.get_course(staff, ids["course"])).locale.tag],
+        "retention": (await staff.query(get_retention))[0].months,
+        "attendance": {each.attendee.username: each.summary.percent for each in register.student_totals()},
+        "report cards": [
+            _hash(await read_blob(student, card.require_content().blob))
+            for card in await load_own_cards(student)
+        ],
+        "returned pages": [_hash(await read_blob(student, page.image)) for page in script.content.pages],
+        "granted time": [submitted - counted for submitted, counted in granted.times],
+    }
+    for name in ("paper quiz", "timed quiz"):
+        (attempt,) = (await QuizScorer(staff, ids[name]).load()).all_counted().values()
+        seen[name] = [[*scored.response.values, scored.points] for scored in attempt.responses]
+    for reader, session in {"staff": staff, "student": student}.items():
+        discussion = await load_discussion(session, assignment=ids["topic"])
+        seen[f"posts for {reader}"] = [post.text for post in discussion.posts]
     return seen
 
 

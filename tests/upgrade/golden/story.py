@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from PIL import Image
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
+from lms_desktop.assessment.grading_scheme import Holiday, TermWeight
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.paper.layout import PageCode
 from lms_desktop.assessment.prompts import Response
@@ -27,6 +28,7 @@ from lms_desktop.client.audit import erasure, rejections
 from lms_desktop.client.audit.retention import set_retention
 from lms_desktop.client.cohorts import cohorts, year_end
 from lms_desktop.client.courses import announcements, course, drafts, extensions, images, materials, placement
+from lms_desktop.client.courses.scheme import load_latest_scheme, store_scheme
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.courses.terms import load_terms, new_term, save_terms
 from lms_desktop.client.coursework.coursework import find_coursework
@@ -54,7 +56,7 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save
 from lms_desktop.client.quizzes.submitting import upload_response_file
 from lms_desktop.client.report_cards.class_cards import set_subject_expected
 from lms_desktop.client.report_cards.drafts import ReportText
-from lms_desktop.client.report_cards.own_cards import mark_card_seen
+from lms_desktop.client.report_cards.own_cards import load_own_cards, mark_card_seen
 from lms_desktop.client.session import CommandRef, Role, Session
 from lms_desktop.client.submissions import claims, receipts, student_assignment, submit, working_copies
 from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
@@ -81,6 +83,7 @@ from lms_desktop.school.gradebook.gradebook import (
     TermOverride,
 )
 from lms_desktop.school.home_access.devices import DeviceKind, DeviceRenew
+from lms_desktop.school.import_history import ImportHistory
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, SchoolEdit, Void
 from lms_desktop.school.machines.machines import list_machines
 from lms_desktop.school.people.appearance import AppearanceSet
@@ -147,6 +150,8 @@ class Story:
         await self._correct_practice_quiz()
         await self._practise()
         await self._leave_work_unfinished()
+        await self._take_quiz_with_extra_time()
+        await self._weigh_terms()
         await self._sign_report_cards()
         await self._reset_keys()
         await self._end_year()
@@ -217,7 +222,8 @@ class Story:
         today = to_local(await self.admin.now_ms(), self.admin.zone).date()
         month = timedelta(days=30)
         term = new_term("This year", "Term 1", today - month, today + month)
-        await save_terms(self.admin, [term])
+        following = new_term("This year", "Term 2", today + 2 * month, today + 3 * month)
+        await save_terms(self.admin, [term, following])
         self._term = term.id
 
     async def _publish_materials(self) -> None:
@@ -226,6 +232,7 @@ class Story:
         material = self.ids["material"] = (
             await course.add_material(staff, course=here, content=Material("Notes"), paths=paths)
         ).record_id
+        await records.save_record(staff, ImportHistory((material,)), course=here, slot=1)
         row = await course.get_material(staff, material)
         await course.edit_material(
             staff, material=material, replaces=row.revision, content=replace(row.content, title="Reading")
@@ -353,6 +360,7 @@ class Story:
         staff = self.staff
         content = topic_content(staff.zone, topic_mode=TopicMode.HIDDEN_UNTIL_REVEALED)
         topic = (await course.add_assignment(staff, course=self.course, content=content)).record_id
+        self.ids["topic"] = topic
         await Rewrapper(staff).run()
         post = (await topics.write_post(self.mia, assignment=topic, text="Yes.")).record_id
         held = (await topics.load_discussion(staff, assignment=topic)).posts
@@ -486,6 +494,7 @@ class Story:
         staff = self.staff
         student = self.mia.person.number
         quiz = await publish_on_paper(staff, self.course, sample_quiz("single_choice", "essay"))
+        self.ids["paper quiz"] = quiz.assignment
         script = await scan_script(
             staff, quiz, student, {"single_choice": "Venus"}, unclear=["single_choice"]
         )
@@ -578,13 +587,44 @@ class Story:
             await rewrapper.approve(approval)
         await rewrapper.run()
 
+    async def _take_quiz_with_extra_time(self) -> None:
+        """Mia's number is right only in the course's locale. Her extra time changes afterwards."""
+        staff = self.staff
+        bank = {1: QuizItem("What is half of 3?", Numeric((NumericAnswer("1.5"),)))}
+        key = build_quiz(QuizPlan((FixedQuestion(1),), QuizSettings(minutes=20)), bank, b"secret")
+        content = self._assignment("Timed quiz", await staff.now_ms() - DAY // 2)
+        quiz = self.ids["timed quiz"] = await publishing.publish_quiz(staff, self.course, content, key)
+        attempt = await start_attempt(self.mia, quiz)
+        attempt.answer(Response(0, ("1,500",), locale="fr_CA"))
+        await submit.wait_for_submission(self.mia, item=await attempt.submit(), until=ItemState.ACCEPTED)
+        await timing.set_extra_time(staff, self.course, {self.mia.person.number: 50})
+        await QuizScorer(staff, quiz).score()
+        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=quiz))
+
+    async def _weigh_terms(self) -> None:
+        """Undated work goes into the second term, and yesterday no longer counts as a late day."""
+        staff = self.staff
+        first, second = await load_terms(staff)
+        yesterday = await school_today(staff) - timedelta(days=1)
+        replaces, scheme = await load_latest_scheme(staff, self.course)
+        for item in (await load_gradebook(staff, course=self.course)).items_without_term:
+            scheme = scheme.with_rule(replace(item.rule, term=second.id))
+        holiday = Holiday(first.last + 1, second.first - 1)
+        late = replace(scheme.late, skipped_weekdays=(yesterday.weekday(),), holidays=(holiday,))
+        weights = (TermWeight(first.id, 4000), TermWeight(second.id, 6000))
+        scheme = replace(scheme, late=late, weighted_by_term=True, term_weights=weights)
+        await store_scheme(staff, self.course, scheme, replaces)
+
     async def _sign_report_cards(self) -> None:
         group = self.ids["tutor group"] = await add_tutor_group(self.admin, self.staff, [self.mia], "Form 10")
-        (term,) = await load_terms(self.staff)
+        term, _following = await load_terms(self.staff)
         await issue_all(self.staff, self.course, term, {self.mia: ReportText("A", "Well argued.")})
         await set_subject_expected(self.staff, course=group, subject=self.course, is_expected=False)
         await release_all(self.staff, group, term, {self.mia: "A good term."})
         await mark_card_seen(self.mia, term.id)
+        (card,) = await load_own_cards(self.mia)
+        pdf = await records.read_blob(self.mia, card.require_content().blob)
+        (self.documents / "report card.pdf").write_bytes(pdf)
         await records.save_record(self.staff, SchemeConflictClosed(), course=group, slot=1)
 
     async def _end_year(self) -> None:
