@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from lms_desktop.node.storage.database import insert_all
 from lms_desktop.school import rules
+from lms_desktop.school.audit.rejections import record_rejection
 from lms_desktop.school.machines.lifecycle import RulesUpgrade, apply_genesis
 from lms_desktop.school.schema import without_content
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis
@@ -119,6 +120,8 @@ def _apply(db: sqlite3.Connection, branch: _Branch, cluster_id: bytes) -> Result
     late = rules.apply_command(db, step.kind, step.body, replace(context, timestamp=step.timestamp + YEAR_MS))
     db.execute("ROLLBACK TO step")
     result = rules.apply_command(db, step.kind, step.body, context)
+    if result.code:  # As in the ledger. Later commands can refer to the rejection.
+        record_rejection(db, step.kind, step.body, context, result)
     if result.audit is not None:
         insert_all(db, "school_audit", [result.audit])
     return Result(result.code, encode(result.effects), late.code, encode(late.effects), _erased_form(step))
