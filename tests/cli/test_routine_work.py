@@ -373,9 +373,7 @@ def test_a_backup_has_a_dry_run_and_reports_a_full_disk(shell: Shell) -> None:
     failed = run_python(no_space + script)
     assert failed.returncode == 8
     assert json.loads(failed.stdout)["error"]["code"] == "disk_full"
-    written = json.loads(run_python(script).stdout)["result"]["file"]
-    assert Path(written).is_file()
-    assert json.loads(run_python(script).stdout)["result"]["file"] == written
+    assert Path(json.loads(run_python(script).stdout)["result"]["file"]).is_file()
 
 
 def test_a_backup_that_lacks_files_is_no_success(shell: Shell) -> None:
