@@ -17,13 +17,14 @@ from lms_desktop.cli.main import main
 from lms_desktop.cli.reporting import printable
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
 from lms_desktop.client.grading import grades
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
-from lms_desktop.client.records import delete_records, load_records
+from lms_desktop.client.records import delete_records, load_records, save_record
+from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import open_invitation
 from lms_desktop.school.attendance.attendance import Mark
@@ -36,6 +37,7 @@ from tests.e2e.conftest import lab as lab
 from tests.e2e.lab import COURSE, Classroom
 from tests.support.attendance import mark_lesson
 from tests.support.course_exports import canvas_course, pack
+from tests.support.orphans import abandoned_history, session_at
 from tests.support.polling import eventually
 
 pytestmark = pytest.mark.integration
@@ -326,6 +328,26 @@ def test_the_import_history_admits_new_items_and_is_never_taken_for_empty(shell:
     assert {each.row.position for each in history}.isdisjoint(erasable.own)
     shell.save_credentials("instructor", asyncio.run(reset_passphrase(room)))
     shell.run_without_writes(fill, user="instructor", status=5)
+
+
+def test_the_import_history_survives_a_disaster_recovery_and_is_not_copied(classroom: Classroom) -> None:
+    history = ImportHistory((7, 8))
+
+    async def scenario() -> None:
+        async with abandoned_history(classroom):
+            await save_record(classroom.instructor, history, course=classroom.course, slot=1)
+        staff = await session_at(classroom.school, classroom.school.nodes[0], "omar")
+        await eventually(lambda: lost_changes.count_lost_changes(staff))
+        lost = await lost_changes.load_lost_changes(staff)
+        assert await restorer.restore_changes(staff, lost.own) == {}
+        (restored,) = await load_records(staff, ImportHistory, course=classroom.course)
+        assert restored.content == history
+
+        plan = await copy.preview_copy(staff, course=classroom.course, days=364)
+        copied, _failures = await copy.copy_course(staff, plan=plan, content=COURSE)
+        assert not await load_records(staff, ImportHistory, course=copied)
+
+    asyncio.run(scenario())
 
 
 def test_only_instructors_export_and_a_full_disk_keeps_the_old_file(
