@@ -30,7 +30,11 @@ def open_archive(path: Path) -> OpenedArchive:
         files = {name: archive.read(name) for name in archive.namelist()}
         assert len(files) == len(archive.namelist())
     page = html.fromstring(files["index.html"].decode())
-    links = {unquote(link) for _node, _name, link, _at in page.iterlinks() if not link.startswith("#")}
+    links = {
+        unquote(link)
+        for _node, _name, link, _at in page.iterlinks()
+        if not link.startswith(("#", "https://"))
+    }
     assert links == files.keys() - {"index.html", "data.json"}
     assert page.find(".//script") is None
     return OpenedArchive(page.text_content(), files, json.loads(files["data.json"])["omissions"])

@@ -19,6 +19,7 @@ from lms_desktop.client.concurrency import finish_in_thread
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files.download import file_write_error
 from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.personal_data.formatted_text import FormattedText
 from lms_desktop.i18n import _
 from lms_desktop.system.filesystem import fsync, remove, replace
 
@@ -27,7 +28,8 @@ _FOLDER_NAME_BYTES: Final = 48
 _HEAD: Final = """<!DOCTYPE html>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<meta http-equiv="Content-Security-Policy"
+      content="default-src 'none'; img-src 'self' file:; style-src 'unsafe-inline'">
 <style>
 body { font: 16px/1.5 sans-serif; max-width: 56em; margin: 2em auto; padding: 0 1em }
 h2 { margin-top: 2em; border-bottom: 2px solid }
@@ -36,22 +38,32 @@ table { width: 100%; border-collapse: collapse }
 th, td { border-top: 1px solid #ccc; padding: .2em .5em; text-align: start; vertical-align: top }
 th { width: 30%; font-weight: normal; color: #555 }
 td { white-space: pre-wrap; overflow-wrap: anywhere }
+.formatted { white-space: normal }
+.formatted > :first-child { margin-top: 0 }
+.formatted :is(h1, h2, h3) { margin-bottom: 0; border: 0; font-size: 1.1em }
+pre { white-space: pre-wrap }
+img { max-width: 100% }
 </style>"""
 
 
 @dataclass(slots=True)
 class ArchiveEntry:
-    """One record, as (label, plain text) pairs and the paths of its files, which are in `folder`."""
+    """One record, as (label, text) pairs and the paths of its files, which are in `folder`."""
 
     title: str
     folder: str
-    fields: list[tuple[str, str]] = field(default_factory=list)
+    fields: list[tuple[str, str | FormattedText]] = field(default_factory=list)
     files: list[str] = field(default_factory=list)
 
-    def add(self, label: str, *parts: str) -> None:
-        """Add a field with the parts that are not empty, if there are any."""
+    def add(self, label: str, *parts: str, to_html: Callable[[str], str] | None = None) -> None:
+        """Add a field with the parts that are not empty, if there are any.
+
+        Args:
+            to_html: Converts the text if it is Markdown. Without it, the text appears exactly as typed.
+        """
         if any(parts):
-            self.fields.append((label, "  ·  ".join(filter(None, parts))))
+            text = "  ·  ".join(filter(None, parts))
+            self.fields.append((label, FormattedText(text, to_html) if to_html else text))
 
 
 @dataclass(slots=True)
@@ -129,7 +141,8 @@ class PersonalArchive:
             "omissions": self.omissions,
             "chapters": self._chapters,
         }
-        self._zip.writestr("data.json", msgspec.json.format(msgspec.json.encode(data)))
+        encoded = msgspec.json.encode(data, enc_hook=lambda formatted: formatted.source)
+        self._zip.writestr("data.json", msgspec.json.format(encoded))
         self._zip.writestr("index.html", "\n".join(self._render()))
 
     def _render(self) -> Iterator[str]:
@@ -190,8 +203,13 @@ def _links(links: Sequence[tuple[str, str]]) -> str:
     return f"<ul>{items}</ul>" if links else ""
 
 
+def _render_field(label: str, text: str | FormattedText, files: Sequence[str]) -> str:
+    html = escape(text) if isinstance(text, str) else text.render(files)
+    return f'<tr>{_element("th", label)}<td dir="auto">{html}</td></tr>'
+
+
 def _render_entry(entry: ArchiveEntry) -> str:
     heading = _element("h4", entry.title) if entry.title else "<br>"
-    rows = "".join(f"<tr>{_element('th', label)}{_element('td', text)}</tr>" for label, text in entry.fields)
+    rows = "".join(_render_field(label, text, entry.files) for label, text in entry.fields)
     links = _links([(quote(path), path.removeprefix(f"{entry.folder}/")) for path in entry.files])
     return f"{heading}<table>{rows}</table>{links}"

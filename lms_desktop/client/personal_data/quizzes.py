@@ -4,6 +4,7 @@ from functools import partial
 
 from lms_desktop.assessment.items import option_text
 from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.assessment.text import item_html
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.grading.points import format_points
@@ -83,7 +84,9 @@ async def export_review(
         entry.add(
             _("Points"), format_points(result.review.points), _("Withdrawn") if result.is_withdrawn else ""
         )
-        entry.add(_("Feedback"), result.comment, result.review.feedback if shows_feedback else "")
+        entry.add(_("Feedback"), result.comment)
+        if shows_feedback:
+            entry.add(_("Feedback"), result.review.feedback, to_html=item_html)
 
 
 async def _load_prompts(export: StudentCourseExport, assignment: int, number: int) -> dict[int, ItemPrompt]:
@@ -108,13 +111,14 @@ def _add_response(entry: ArchiveEntry, prompt: ItemPrompt | None, response: Resp
     if prompt is None:
         entry.add(_("Answer"), *response.values)
         return
-    entry.add(_("Question"), prompt.text, prompt.attribution)
+    entry.add(_("Question"), prompt.text, to_html=item_html)
+    entry.add("", prompt.attribution)
     for index, field in enumerate(prompt.fields):
         if field.options:
             answer = [option_text(field, option) for option in response.chosen(len(field.options), index)]
+            entry.add(_("Answer"), field.label, *answer, to_html=item_html)
         else:
-            answer = [response.value(index)]
-        entry.add(_("Answer"), field.label, *answer)
+            entry.add(_("Answer"), field.label, response.value(index))
     entry.add(_("Files"), *(file.name for file in response.files))
 
 

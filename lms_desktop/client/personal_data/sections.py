@@ -29,7 +29,7 @@ from lms_desktop.school.limits import MAX_ANNOUNCEMENTS_PER_QUERY
 from lms_desktop.school.messages.threads import list_class_answers
 from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor.tutor import ExchangeRow, list_author_exchanges
-from lms_desktop.text.markdown import IMAGE_URL
+from lms_desktop.text.markdown import IMAGE_URL, content_to_html
 
 
 async def export_totals(export: StudentCourseExport) -> None:
@@ -177,4 +177,4 @@ async def _add_text(export: StudentCourseExport, entry: ArchiveEntry, time_ms: i
             name = f"embedded-image-{len(entry.files) + 1}.{suffix}"
             await export.add_file(entry, name, data)
             text = text.replace(url, name)
-    entry.add(export.time(time_ms), text)
+    entry.add(export.time(time_ms), text, to_html=content_to_html)

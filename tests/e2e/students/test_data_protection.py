@@ -9,12 +9,14 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
+from lxml import html
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.register import school_today
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.retention import ErasureInterruptedError, erase_leavers, load_overdue_leavers
 from lms_desktop.client.courses import course, drafts, extensions
+from lms_desktop.client.courses.images import store_image
 from lms_desktop.client.errors import (
     FileWriteError,
     InvalidInputError,
@@ -34,6 +36,7 @@ from tests.e2e.lab import Classroom, submit_file
 from tests.support.archives import export_archive
 from tests.support.async_tests import async_test
 from tests.support.attendance import mark_lesson
+from tests.support.course_exports import png
 from tests.support.leavers import leave, two_months_later
 from tests.support.polling import eventually
 
@@ -138,6 +141,26 @@ async def test_a_file_that_was_returned_by_mistake_is_left_out(classroom: Classr
         assert ("Second look" in archive) == (user is teacher)
         (omission,) = archive.omissions
         assert "removed or replaced" in omission
+
+
+@async_test
+async def test_pages_are_formatted_safely_and_in_full(classroom: Classroom, tmp_path: Path) -> None:
+    teacher = classroom.instructor
+    student = classroom.students[0]
+    image = await store_image(teacher, classroom.course, png())
+    text = (
+        f"**Leaves** need $a<b$ ![A leaf]({image}){{width=50}} [Next](item:5)\n\n"
+        "![Web](https://example.org/a.png) ![Disk](../../a.png)\n\n<script>alert(1)</script>"
+    )
+    for source in (text, "- a\n" * 4100 + "- The end"):
+        await drafts.publish(teacher, course=classroom.course, content=Material("Page", None, source))
+    archive = await export_archive(student, student.person.number, tmp_path)
+    page = html.fromstring(archive.files["index.html"].decode())
+    assert page.xpath("//strong/text()") == ["Leaves"]
+    assert page.xpath("//img/@alt") == ["A leaf"]
+    assert "$a<b$" in archive.text
+    assert "The end" in archive.text
+    assert b"**Leaves**" in archive.files["data.json"]
 
 
 @async_test
