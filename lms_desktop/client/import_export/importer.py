@@ -37,6 +37,7 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.files.blobs import Progress
 from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.import_export.plan_ids import load_stable_ids
 from lms_desktop.client.import_export.reading import CheckedCourse
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
@@ -462,11 +463,12 @@ class CourseImport:
                 continue
             if rule.category is not None and not is_new:
                 category = source.categories[rule.category]
-                names = [own.name for own in scheme.categories]
-                if category.name and category.name not in names and len(names) < MAX_CATEGORIES:
-                    names.append(category.name)
+                name = category_name(category).casefold()
+                names = [category_name(own).casefold() for own in scheme.categories]
+                if category.name and name not in names and len(names) < MAX_CATEGORIES:
+                    names.append(name)
                     scheme = replace(scheme, categories=(*scheme.categories, replace(category, weight=0)))
-                rule = replace(rule, category=names.index(category.name) if category.name in names else 0)
+                rule = replace(rule, category=names.index(name) if name in names else 0)
             scheme = scheme.with_rule(replace(rule, item=ids[rule.item]))
         return scheme
 

@@ -19,6 +19,7 @@ from lms_desktop.client.courses.placement import move
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.courses.scheme import load_scheme
 from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.gradebook.explanation import category_name
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.import_export.importer import CourseImport, ImportExportReport, ImportOptions
@@ -391,5 +392,22 @@ def test_later_solutions_join_their_section_in_a_rearranged_course(
             "1.1 Motion: solutions and teaching notes",
             "2.1 Forces: solutions and teaching notes",
         ]
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("name", ["Assignments", "ASSIGNMENTS"])
+def test_an_import_does_not_repeat_a_category(classroom: Classroom, tmp_path: Path, name: str) -> None:
+    """Canvas's default category has the same name as ours."""
+    files = canvas_course()
+    groups = "course_settings/assignment_groups.xml"
+    files[groups] = str(files[groups]).replace(">Essays<", f">{name}<")
+
+    async def scenario() -> None:
+        checked = await read(pack(tmp_path / "history.imscc", files))
+        assert name in [category.name for category in checked.model.scheme.categories]
+        await CourseImport(classroom.instructor, classroom.course, checked).run(ImportOptions())
+        scheme = await load_scheme(classroom.instructor, classroom.course)
+        assert [category_name(each).lower() for each in scheme.categories].count("assignments") == 1
 
     asyncio.run(scenario())
