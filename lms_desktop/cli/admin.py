@@ -215,7 +215,8 @@ def _report_backup(options: argparse.Namespace) -> CommandReport:
     try:
         backup = _write_backup(options, (lambda done, total: None) if options.json else _terminal_progress)
     except BaseException:
-        print(file=sys.stderr)  # End the progress line.
+        if sys.stderr.isatty():
+            print(file=sys.stderr)  # End the progress line.
         raise
     header = backup.header
     text = _("\n{path}\nBackup verified. It contains {contents}.").format(
@@ -528,6 +529,8 @@ class _ThrottledProgress:
 
 
 def _print_progress(done: int, total: int) -> None:
+    if not sys.stderr.isatty():
+        return
     percent = 100 if not total else 100 * done // total
     print(
         _("\r{percent:3d} %  {done} of {total} bytes").format(

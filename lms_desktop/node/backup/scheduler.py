@@ -240,6 +240,7 @@ class BackupScheduler:
 
     def state(self) -> BackupState:
         """Return the settings, the running job and the latest results."""
+        self._last.reload()  # `admin backup` may just have finished.
         plan = self.plan
         return BackupState(
             *(plan.folder, plan.hour, plan.keep, plan.elsewhere),

@@ -57,7 +57,7 @@ def test_backup_check_and_restore_from_the_command_line(tmp_path: Path) -> None:
         output = admin("backup", str(share), "--data", str(old.data))
         assert "Backup verified. It contains" in output
         assert "1 people, 0 courses" in output
-        assert "100 %" in output
+        assert "100 %" not in output, "logs get no progress"
     finally:
         school.close()
 

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from lms_desktop.doctor import node_checks
 from lms_desktop.node.backup import job as jobs
+from lms_desktop.node.backup import last_backup
 from lms_desktop.node.backup import plan as plans
 from lms_desktop.node.backup.job import BackupJob, BackupJobError
 from lms_desktop.node.backup.last_backup import LastBackupTracker
@@ -31,6 +32,7 @@ from lms_desktop.protocol.local import (
     ConfigureBackup,
     ListBackups,
 )
+from lms_desktop.protocol.peers import BackupRecord
 from tests.node.backup.test_last_backup import close_connections as close_connections
 from tests.node.backup.test_last_backup import machines_db
 
@@ -153,6 +155,12 @@ def offline_tracker(folder: Path, now: int) -> LastBackupTracker:
         on_request=lambda request, handler: None, online_peers=list, timeouts=DEFAULT_TIMEOUTS
     )
     return LastBackupTracker(folder, 1, db, transport, lambda: now)
+
+
+def test_a_backup_from_the_command_line_counts_at_once(tmp_path: Path) -> None:
+    scheduler = make_scheduler(tmp_path, at(9))
+    last_backup.save(tmp_path, BackupRecord(at(9), 1))
+    assert scheduler.state().last is not None
 
 
 def test_removed_machine_stops_making_backups(tmp_path: Path) -> None:
