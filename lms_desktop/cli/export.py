@@ -51,13 +51,22 @@ def _file_path(text: str) -> Path:
     return path
 
 
+def _require_suffix(path: Path, suffix: str) -> None:
+    """Refuse a name that promises another format: a spreadsheet would call the file damaged."""
+    if path.suffix.lower() != suffix:
+        message = _("The name of this export must end in {suffix}.").format(suffix=suffix)
+        raise ExitError(ExitStatus.USAGE, message, location=str(path))
+
+
 async def _export_grades(session: Session, options: argparse.Namespace) -> CommandReport:
+    default = GradebookFormat.XLSX if options.file.suffix.lower() == ".xlsx" else GradebookFormat.CSV
+    layout = GradebookFormat(options.format or default)
+    _require_suffix(options.file, ".xlsx" if layout is GradebookFormat.XLSX else ".csv")
     course = await find_taught_course(session, options.course)
     book = await load_gradebook(
         session, course=course.course, include_drafts=options.count_drafts, former=options.former
     )
-    default = GradebookFormat.XLSX if options.file.suffix.lower() == ".xlsx" else GradebookFormat.CSV
-    path = await export_gradebook(book, options.file, GradebookFormat(options.format or default))
+    path = await export_gradebook(book, options.file, layout)
     unreadable = [
         line.username
         for line in book.lines
@@ -75,6 +84,7 @@ async def _export_grades(session: Session, options: argparse.Namespace) -> Comma
 
 
 async def _export_attendance(session: Session, options: argparse.Namespace) -> CommandReport:
+    _require_suffix(options.file, ".csv")
     if options.first_day > options.last_day:
         raise InvalidInputError(_("--first-day must not be after --last-day."))
     course = await find_taught_course(session, options.course)

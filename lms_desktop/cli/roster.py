@@ -12,10 +12,15 @@ from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError
 from lms_desktop.client.files.csv_export import save_csv
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.people.people import save_invitations
+from lms_desktop.client.people.people import ROLE_LABELS, save_invitations
 from lms_desktop.client.people.roster import importer
 from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
-from lms_desktop.client.people.roster.comparison import AccountChange, RosterOptions, RosterPlan
+from lms_desktop.client.people.roster.comparison import (
+    AccountChange,
+    RosterOptions,
+    RosterPlan,
+    describe_change,
+)
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.session import Role, Session
 from lms_desktop.i18n import _
@@ -252,8 +257,12 @@ def _change_as_json(change: AccountChange) -> dict[str, object]:
 
 
 def _describe(plan: RosterPlan, removes_leavers: bool, ended_enrolments: int) -> list[str]:
-    lines = [f"+ {new.person.name} ({new.person.username})" for new in plan.new]
-    lines += [f"~ {change.account.name} ({change.account.username})" for change in plan.changed]
+    lines = []
+    for new in plan.new:
+        details = " · ".join((_(ROLE_LABELS[new.person.role]), *new.classes))
+        lines.append(f"+ {new.person.name} ({new.person.username}): {details}")
+    for change in plan.changed:
+        lines.append(f"~ {change.account.name} ({change.account.username}): {describe_change(change)}")
     lines += [f"- {leaver.account.name} ({leaver.account.username})" for leaver in plan.departed]
     summary = _(
         "New: {new}. Changed: {changed}. Unchanged: {unchanged}. Leavers: {leavers}. Skipped: {skipped}."

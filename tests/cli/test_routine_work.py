@@ -168,6 +168,26 @@ def test_a_roster_is_previewed_then_imported_once(shell: Shell) -> None:
     shell.assert_newest_codes_work()
 
 
+def test_a_preview_shows_roles_classes_and_changes(shell: Shell, capsys: pytest.CaptureFixture[str]) -> None:
+    student = shell.room.students[0].person
+    Path("roster.csv").write_text(f"{ROSTER}{student.username},{student.name},student,8B\n", "utf-8")
+    assert main([*IMPORT.split(), "--dry-run", "--credentials", "admin"]) == 0
+    output = capsys.readouterr().out
+    assert "(zoe): Student · 7A" in output
+    assert "Joins 8B" in output
+
+
+def test_an_export_is_never_named_as_another_format(shell: Shell) -> None:
+    for line in (
+        "attendance T-1 out.xlsx",
+        "grades T-1 out.pdf",
+        "grades T-1 out.xlsx --format moodle",
+        "grades T-1 out.csv --format xlsx",
+    ):
+        shell.run(f"export {line}", user="instructor", status=2)
+    assert not list(Path().glob("out.*"))
+
+
 def test_nobody_is_added_unless_their_code_is_saved(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
     shell.run_without_writes("roster import roster.csv", status=2)
     with monkeypatch.context() as patch:

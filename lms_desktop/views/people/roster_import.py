@@ -21,11 +21,11 @@ from lms_desktop.client.people.roster.columns import (
     suggest_mapping,
 )
 from lms_desktop.client.people.roster.comparison import (
-    AccountChange,
     Leaver,
     RosterOptions,
     RosterPlan,
     UncertainMatch,
+    describe_change,
 )
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.people.roster.matching import UsernameSource
@@ -411,33 +411,10 @@ def _preview_rows(plan: RosterPlan) -> Iterator[ImportRow]:
         note = " · ".join(filter(None, (source, joins)))
         yield ImportRow((new.person.name, new.person.username, role), ImportStatus.READY, (note,))
     for account, status, note in (
-        *((change.account, ImportStatus.CHANGED, _format_change(change)) for change in plan.changed),
+        *((change.account, ImportStatus.CHANGED, describe_change(change)) for change in plan.changed),
         *((account, ImportStatus.UNCHANGED, "") for account in plan.unchanged),
     ):
         yield ImportRow((account.name, account.username, _(ROLE_LABELS[account.role])), status, (note,))
-
-
-def _format_change(change: AccountChange) -> str:
-    account = change.account
-    rename = change.rename
-    parts = []
-    if rename is not None:
-        if rename.name != account.name:
-            parts.append(_("Renamed to {name}").format(name=rename.name))
-        elif rename.surname != account.surname:
-            parts.append(_("Last name: {name}").format(name=rename.surname))
-        if rename.username != account.username:
-            parts.append(_("New username: {username}").format(username=rename.username))
-        if (rename.id_hash, rename.email_hash) != (account.id_hash, account.email_hash):
-            parts.append(_("New ID or email"))
-    if change.role is not None:
-        parts.append(_("New role: {role}").format(role=_(ROLE_LABELS[change.role])))
-    if not account.active:
-        parts.append(_("Reactivated"))
-    for text, classes in ((_("Joins {classes}"), change.joins), (_("Leaves {classes}"), change.leaves)):
-        if classes:
-            parts.append(text.format(classes=", ".join(classes)))
-    return " · ".join(parts)
 
 
 def _leaver_choice(leaver: Leaver) -> PersonChoice:

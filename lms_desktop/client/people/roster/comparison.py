@@ -8,7 +8,7 @@ from msgspec import structs
 from lms_desktop.client.cohorts.cohorts import titles_by_member
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.people.names import sort_name, surname_of
-from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.people import ROLE_LABELS, NewPerson
 from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
 from lms_desktop.client.people.roster.files import RosterTable
 from lms_desktop.client.people.roster.matching import (
@@ -302,3 +302,27 @@ def _compare(
         if change.rename or change.role or change.joins or change.leaves or not account.active
         else None
     )
+
+
+def describe_change(change: AccountChange) -> str:
+    """Say on one line what an import will do to an account."""
+    account = change.account
+    rename = change.rename
+    parts = []
+    if rename is not None:
+        if rename.name != account.name:
+            parts.append(_("Renamed to {name}").format(name=rename.name))
+        elif rename.surname != account.surname:
+            parts.append(_("Last name: {name}").format(name=rename.surname))
+        if rename.username != account.username:
+            parts.append(_("New username: {username}").format(username=rename.username))
+        if (rename.id_hash, rename.email_hash) != (account.id_hash, account.email_hash):
+            parts.append(_("New ID or email"))
+    if change.role is not None:
+        parts.append(_("New role: {role}").format(role=_(ROLE_LABELS[change.role])))
+    if not account.active:
+        parts.append(_("Reactivated"))
+    for text, classes in ((_("Joins {classes}"), change.joins), (_("Leaves {classes}"), change.leaves)):
+        if classes:
+            parts.append(text.format(classes=", ".join(classes)))
+    return " · ".join(parts)
