@@ -167,7 +167,8 @@ class PeoplePage(Page):
 
     def show_people(self, accounts: Sequence[AccountRow]) -> None:
         """Display the accounts that match the search field, and update the totals."""
-        self._accounts = accounts
+        # Erased leavers are named by number, and would otherwise fill the top of the list.
+        self._accounts = sorted(accounts, key=lambda account: not account.active)
         count = len(accounts)
         self._count_label.setText(ngettext("{n} person", "{n} people", count).format(n=count))
         pending = len(api.filter_never_signed_in(accounts))

@@ -56,8 +56,11 @@ class DataExportDialog(Dialog):
 
     def submit(self) -> None:
         """Ask where to save the archive, and then write it."""
-        name = portable_name(self.student.currentText(), suffix=".zip")
-        choose_save_path(self, self.windowTitle(), name, self.save_to)
+        name = self.student.currentText()
+        exporter = self._session.person
+        if exporter.role is not Role.STUDENT:  # The archives of several staff are collected in one folder.
+            name = f"{name} - {exporter.username}"
+        choose_save_path(self, self.windowTitle(), portable_name(name, suffix=".zip"), self.save_to)
 
     def save_to(self, path: Path) -> None:
         """Start the export."""

@@ -19,12 +19,14 @@ from PySide6.QtWidgets import (
     QCheckBox,
     QComboBox,
     QDialog,
+    QDoubleSpinBox,
     QFileDialog,
     QLabel,
     QLayout,
     QLineEdit,
     QListWidget,
     QPlainTextEdit,
+    QSpinBox,
     QTextEdit,
     QWidget,
 )
@@ -285,7 +287,10 @@ class Dialog(QDialog):
         super().open()
         self.fit_to_content()
         if focused is None:
-            self._first_field().setFocus()
+            focused = self._first_field()
+            focused.setFocus()
+        if isinstance(focused, QSpinBox | QDoubleSpinBox):
+            focused.selectAll()  # Qt puts the cursor before the number, so typing 12 would turn 0 into 120.
 
     def event(self, event: QEvent) -> bool:
         """Grow the dialog when its content no longer fits."""

@@ -4,6 +4,8 @@ from pathlib import Path
 from unittest.mock import patch
 
 from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop.client.people import people
 from lms_desktop.school.audit.retention import OverdueLeaverRow
@@ -23,6 +25,27 @@ def test_a_student_downloads_their_data_after_a_failed_try(open_app, tmp_path: P
     mia.choose_file(tmp_path / "mia.zip")
     mia.wait_until(lambda: "The archive was saved" in mia.visible_text(dialog))
     assert "Data about Mia" in open_archive(tmp_path / "mia.zip")
+
+
+def test_an_archive_from_staff_is_also_named_after_them(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.window.shell.navigate(Route("settings"))
+    ines.press("settings.export_data", settle=False)
+    ines.dialog("data_export").submit()
+    ines.wait_until(lambda: ines.window.findChild(QFileDialog))
+    chooser = ines.window.findChild(QFileDialog)
+    (path,) = chooser.selectedFiles()
+    chooser.reject()
+    assert path.endswith(") - ines.zip")
+
+
+def test_typing_replaces_the_number_with_which_a_dialog_opens(open_app) -> None:
+    ines = open_app("A").sign_in("ines")
+    ines.window.shell.navigate(Route("settings"))
+    ines.press("settings.retention", settle=False)
+    months = ines.dialog("retention").months
+    QTest.keyClicks(months, "12")
+    assert months.value() == 12
 
 
 def test_an_administrator_is_reminded_and_erases_the_selected_leavers(open_app) -> None:
@@ -51,6 +74,8 @@ def test_an_administrator_is_reminded_and_erases_the_selected_leavers(open_app) 
         ines.press("erase_leavers.ok", settle=False)
         ines.wait_until_closed("erase_leavers")
         ines.wait_for_text("1 student who left is past the retention period.")
+        listed = ines.page.table.rows.rows
+        assert [row.active for row in listed[-3:]] == [True, False, False], "leavers come last"
     usernames = {row.username for row in ines.run(people.list_accounts(session))}
     assert usernames & {"mia", "yusuf"} == {"yusuf"}
 
