@@ -37,6 +37,7 @@ INSTALLED = {
     "polkit.rules": "usr/share/polkit-1/rules.d/lms-desktop.rules",
     "polkit.pkla": "var/lib/polkit-1/localauthority/10-vendor.d/lms-desktop.pkla",
     "firewalld.xml": "usr/lib/firewalld/services/lms-desktop.xml",
+    # Never edit these conffiles. Where a school has too, dpkg would stop an unattended update to ask.
     "ufw": "etc/ufw/applications.d/lms-desktop",
     "default": "etc/default/lms-desktop",
 }

@@ -53,9 +53,8 @@ class FrozenComputer:
         self.node.folder.mkdir()
         self.node.data.symlink_to(self.volume / "lms-desktop")
         image.run("mkdir", "-p", MOUNT_POINT)
-        image.run(
-            "sed", "-i", f's|^UNFROZEN_VOLUME=.*|UNFROZEN_VOLUME="{MOUNT_POINT}"|', "/etc/default/lms-desktop"
-        )
+        with (image.path / "etc/default/lms-desktop").open("a") as settings:
+            settings.write(f'UNFROZEN_VOLUME="{MOUNT_POINT}"\n')
 
     @contextmanager
     def boot(self, *, has_volume: bool = True) -> Iterator[OverlayRoot]:
