@@ -65,6 +65,7 @@ class OverlayRoot:
         return subprocess.Popen(
             self.command(*command),
             env=environment,
+            stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,

@@ -24,8 +24,6 @@ from lms_desktop import __version__
 from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.client.machines.machines import ask_sample_question, load_overview
 from lms_desktop.client.session import Session
-from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.client.submissions.submit import open_own_submission
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
@@ -34,8 +32,7 @@ from lms_desktop.protocol.tutor import CPU_DEVICE
 from lms_desktop.system.filesystem import write_atomically
 from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.retrieval.reranker import find_reranker
-from tests.e2e.gradebook.test_gradebook import percents
-from tests.e2e.lab import ONE_NODE, copy_classroom, create_classroom, read_single_file, submit_file
+from tests.e2e.lab import ONE_NODE, copy_classroom
 from tests.packaging import tutor_sample
 from tests.packaging.frozen_computer import MOUNT_POINT, assert_frozen_computer_keeps_its_data
 from tests.packaging.gateway_sample import assert_gateway_answers
@@ -48,16 +45,18 @@ from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.support.templates import Templates
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.scripted_gguf import write_scripted_gguf
-from tests.upgrade.lab import TOTAL, grade_late_work, wait_for_new_rules, wait_until_in_step
-from tests.upgrade.next_bundle import build_next_bundle
-from tests.upgrade.next_release import NEXT_VERSION
+from tests.upgrade.installed import assert_has_only, assert_school_is_updated, fill_school
+from tests.upgrade.previous_release import build_installers
 
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "packaging" / "build.py"
 WHEELS_GLIBC = (2, 34)  # manylinux_2_34, required by PySide6, cryptography and PyNaCl
-GPU_BUILD_TIMEOUT_S = 1_800
+BUILD_TIMEOUT_S = 1_800
 DATA = "var/lib/lms-desktop"
 LEGACY_POLKIT_FILE = "var/lib/polkit-1/localauthority/10-vendor.d/lms-desktop.pkla"
+GATEWAY_UNIT = "usr/lib/systemd/system/lms-desktop-gateway.service"
+GATEWAY_ENABLED = "etc/systemd/system/multi-user.target.wants/lms-desktop-gateway.service"
+NODE_ENABLED = "etc/systemd/system/multi-user.target.wants/lms-desktop.service"
 ACCOUNTS = {f"etc/{name}" for name in ("passwd", "group", "shadow", "gshadow", "subuid", "subgid")}
 SETTINGS = {
     "etc/default/lms-desktop",
@@ -68,16 +67,17 @@ SETTINGS = {
 
 pytestmark = [
     pytest.mark.installer,
+    pytest.mark.timeout(2 * BUILD_TIMEOUT_S),
     pytest.mark.skipif(sys.platform != "linux", reason="the bundle is built and tested on Linux only"),
     pytest.mark.skipif(find_spec("PyInstaller") is None, reason="PyInstaller is not installed"),
     pytest.mark.skipif(shutil.which("objdump") is None, reason="PyInstaller needs binutils' objdump"),
 ]
 
 
-def build(*arguments: str, timeout_s: float = 550) -> Path:
+def build(*arguments: str) -> Path:
     environment = {**os.environ, "SOURCE_DATE_EPOCH": "1767225600"}
     command = [sys.executable, str(BUILD), *arguments]
-    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=timeout_s)
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=BUILD_TIMEOUT_S)
     assert result.returncode == 0, result.stdout + result.stderr
     return Path(result.stdout.splitlines()[-1])
 
@@ -421,15 +421,13 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     install(root, "1.deb")
     installed = root.changes()
     assert {"usr/bin/lms-desktop", "opt/lms-desktop/lms-desktop", LEGACY_POLKIT_FILE} <= installed
-    assert "etc/systemd/system/multi-user.target.wants/lms-desktop.service" in installed
+    assert NODE_ENABLED in installed
     assert root.run("stat", "-c", "%U:%G %a", f"/{DATA}") == "lms-desktop:lms-desktop 755\n"
     assert root.run("dpkg", "--verify", "lms-desktop") == ""
     assert root.run("env", "-i", "/usr/bin/lms-desktop", "--version") == f"LMS Desktop {__version__}\n"
-    unit = "usr/lib/systemd/system/lms-desktop-gateway.service"
-    enabled = "etc/systemd/system/multi-user.target.wants/lms-desktop-gateway.service"
-    assert {unit, "usr/share/lms-desktop/Caddyfile"} <= installed
-    assert enabled not in installed
-    root.run("ln", "-s", f"/{unit}", f"/{enabled}")
+    assert {GATEWAY_UNIT, "usr/share/lms-desktop/Caddyfile"} <= installed
+    assert GATEWAY_ENABLED not in installed
+    root.run("ln", "-s", f"/{GATEWAY_UNIT}", f"/{GATEWAY_ENABLED}")
     assert "Listening" in root.run(
         "runuser",
         "-u",
@@ -445,7 +443,7 @@ def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     install(root, "2.deb")
     assert root.run("dpkg-query", "-W", "-f", "${Version}", "lms-desktop") == f"{__version__}-2"
     assert "lab2-pc07" in root.run("cat", "/etc/default/lms-desktop")
-    assert enabled in root.changes()
+    assert GATEWAY_ENABLED in root.changes()
     assert serve(root) == key, "the upgrade changed the machine's keys"
 
     root.run("dpkg", "--remove", "lms-desktop")
@@ -467,44 +465,43 @@ def test_frozen_computer_keeps_its_data(root: OverlayRoot, tmp_path: Path) -> No
     assert f'UNFROZEN_VOLUME="{MOUNT_POINT}"' in root.run("cat", "/etc/default/lms-desktop").splitlines()
 
 
-def test_installed_school_is_upgraded_to_the_next_release(
+@pytest.mark.llm
+def test_school_is_updated_from_the_previous_release(
     root: OverlayRoot, bundle: Path, packages: Path, tmp_path: Path
 ) -> None:
     """The overlay has no systemd, so the test stops and starts the node in its place."""
-    next_bundle = build_next_bundle(bundle, tmp_path / "bundle")
-    shutil.move(build("deb", "--revision", "3", "--bundle", str(next_bundle)), packages / "next.deb")
-    shutil.rmtree(next_bundle)
-    install(root, "1.deb")
-    school = installed_school(root, tmp_path)
-    (node,) = school.nodes
+    shutil.copy(build_installers("tutor")[0], packages / "old-tutor.deb")
+    shutil.copy(build_installers("deb")[0], packages / "old.deb")
+    shutil.move(build("tutor"), packages / "tutor.deb")
+    root.run("rm", "-rf", "/etc/dpkg/dpkg.cfg.d")  # It may answer the question about an edited conffile.
+    install(root, "old.deb", "old-tutor.deb")
+    settings = root.path / "etc/default/lms-desktop"
+    settings.write_text('NODE_OPTIONS="--name lab2-pc07"\n')
+    root.run("ln", "-s", f"/{GATEWAY_UNIT}", f"/{GATEWAY_ENABLED}")
 
-    async def upgrade() -> None:
-        room, file = await create_classroom(school), tmp_path / "essay.txt"
-        await grade_late_work(room)
-        (mia,) = room.students
-        await submit_file(mia, room.assignment, file)
+    with contextlib.closing(installed_school(root, tmp_path)) as school:
+        (node,) = school.nodes
+        asyncio.run(node.restart())
+        golden = asyncio.run(fill_school(school))
         node.stop()
-        install(root, "next.deb")
-        await node.restart()
-        assert (await node.link.hello()).version == NEXT_VERSION
-        await wait_for_new_rules(room.admin)
-        await wait_until_in_step([node])
-        assert await percents(room) == [TOTAL]
-        (version,) = (await load_assignment_details(mia, assignment=room.assignment)).versions
-        assert await read_single_file(await open_own_submission(mia, version=version)) == file.read_bytes()
+        install(root, "1.deb", "tutor.deb")
+        asyncio.run(node.restart())
+        asyncio.run(assert_school_is_updated(school, golden))
+        shutil.copy(tmp_path / "documents" / "receipt.pdf", root.path / "tmp")
+        root.run("lms-desktop", "verify", "/tmp/receipt.pdf")
 
-    with contextlib.closing(school):
-        asyncio.run(upgrade())
+    assert "lab2-pc07" in settings.read_text()
+    assert {NODE_ENABLED, GATEWAY_ENABLED} <= root.changes()
+    assert_has_only(root.path / "opt/lms-desktop", bundle, bundle.with_name("addon"))
     assert root.run("find", f"/{DATA}", "-not", "-user", "lms-desktop") == ""
 
 
 @pytest.mark.llm
-@pytest.mark.timeout(2 * GPU_BUILD_TIMEOUT_S)
 def test_installed_gpu_add_on_answers_through_transformers(
     root: OverlayRoot, packages: Path, tmp_path: Path
 ) -> None:
     """This builds the real add-on, with CUDA, and installs it beside the tutor add-on."""
-    shutil.move(build("gpu", timeout_s=GPU_BUILD_TIMEOUT_S), packages / "gpu.deb")
+    shutil.move(build("gpu"), packages / "gpu.deb")
     shutil.move(build("tutor"), packages / "tutor.deb")
     for package in ("1.deb", "tutor.deb", "gpu.deb"):
         install(root, package)
@@ -563,9 +560,10 @@ def installed_school(root: OverlayRoot, folder: Path) -> DemoSchool:
     return school
 
 
-def install(root: OverlayRoot, package: str) -> None:
+def install(root: OverlayRoot, *packages: str) -> None:
     """Install without dependencies, which are tested separately."""
-    root.run("dpkg", "--force-depends", "--force-unsafe-io", "--install", f"{PACKAGES}/{package}")
+    files = [f"{PACKAGES}/{package}" for package in packages]
+    root.run("dpkg", "--force-depends", "--force-unsafe-io", "--install", *files)
 
 
 def serve(root: OverlayRoot) -> str:

@@ -88,7 +88,7 @@ class Sequel(Story):
         await self._open_overviews()
 
     async def use_new_features(self) -> None:
-        await self._total_old_work_by_term()
+        await self.total_old_work_by_term()
         await self._release_to_one_student()
         await self._skip_holidays()
         await self._reweight_rubric()
@@ -119,7 +119,7 @@ class Sequel(Story):
         book = await load_gradebook(student, course=self.course)
         return book.lines[0].cells[[column.title for column in book.columns].index("Essay")]
 
-    async def _total_old_work_by_term(self) -> None:
+    async def total_old_work_by_term(self) -> None:
         (before,) = (await load_gradebook(self.mia, course=self.course)).lines
         await self._define_terms()
         book = await load_gradebook(self.mia, course=self.course)

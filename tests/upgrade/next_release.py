@@ -169,8 +169,8 @@ runpy.run_module(sys.argv.pop(1), run_name="__main__")
 """
 
 
-def edit_sources(package: Path, edits: Iterable[Edit]) -> list[str]:
-    """Write the edited files into the folder `package`, and return the names of their modules."""
+def edit_sources(package: Path, edits: Iterable[Edit]) -> None:
+    """Write the edited files into the folder `package`."""
     sources: dict[str, str] = {}
     for file, apply in edits:
         original = ROOT / "lms_desktop" / file
@@ -178,10 +178,6 @@ def edit_sources(package: Path, edits: Iterable[Edit]) -> list[str]:
     for file, source in sources.items():
         (package / file).parent.mkdir(parents=True, exist_ok=True)
         (package / file).write_text(source, "utf-8")
-    return [
-        f"lms_desktop/{file}".removesuffix(".py").removesuffix("/__init__").replace("/", ".")
-        for file in sources
-    ]
 
 
 @dataclass(frozen=True)

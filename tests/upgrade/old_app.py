@@ -29,7 +29,7 @@ from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.quizzes.bank import QuizDraft
 from tests.e2e.lab import create_classroom
 from tests.support.exams import EXAM, open_exam, write_essay
-from tests.support.fast_kdf import derive_quickly, use_kdf
+from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.polling import eventually
 from tests.support.quiz_items import ITEMS
 from tests.support.rubrics import RUBRIC
@@ -61,6 +61,29 @@ class _ClusterStory(Story):
         (draft,) = await drafts.list_drafts(staff, course=self.course)
         await save_rubric(staff, course=self.course, assignment=draft.number, rubric=RUBRIC)
 
+    async def summarise(self) -> tuple[list[DemoPerson], GoldenSchool]:
+        people = self.room.school.people
+        passphrases = {person.username: person.passphrase for person in people}
+        golden = GoldenSchool(0, passphrases, "", self.phone.secret, self.ids)
+        golden.seen = await observe(self.node, golden)
+        return people, golden
+
+
+class _ServiceStory(_ClusterStory):
+    async def _recover_from_disaster(self) -> None:
+        """It would have to stop the service."""
+
+    async def _manage_school(self) -> None:
+        """It needs the epoch after the recovery."""
+
+
+class _Service(DemoNode):
+    """A client of a node that something else runs."""
+
+    @property
+    def is_alive(self) -> bool:
+        return True
+
 
 class App:
     """An app that stays open between calls. It works in either release."""
@@ -85,10 +108,18 @@ class App:
             await _join(school, story.admin)
             await story.second_term()
             await story.prepare_lessons()
-            passphrases = {person.username: person.passphrase for person in school.people}
-            golden = GoldenSchool(0, passphrases, "", story.phone.secret, story.ids)
-            golden.seen = await observe(nodes[0], golden)
-            return school.people, golden
+            return await story.summarise()
+
+    async def fill_installed_school(self, computer: Path) -> tuple[list[DemoPerson], GoldenSchool]:
+        """Play the golden story on one node that is already running."""
+        school = DemoSchool(computer.parent, (computer.name,))
+        school.close()
+        school.nodes = (_connect(computer),)
+        with closing(school):
+            story = _ServiceStory(await create_classroom(school, students=3), school.folder / "documents")
+            await story.first_term()
+            await story.second_term()
+            return await story.summarise()
 
     async def observe(self, computer: Path, golden: GoldenSchool) -> dict[str, Any]:
         with closing(_connect(computer)) as node:
@@ -130,8 +161,7 @@ class App:
 
 
 def _connect(computer: Path) -> DemoNode:
-    """Return a client of a node that the test process runs."""
-    return DemoNode(computer.name, computer, 0, 0, ())
+    return _Service(computer.name, computer, 0, 0, ())
 
 
 async def _join(school: DemoSchool, admin: Session) -> None:
@@ -151,5 +181,5 @@ async def _serve() -> None:
 
 
 if __name__ == "__main__":
-    use_kdf(derive_quickly)
+    use_kdf(derive_quickly if sys.argv[1] == "quick" else derive_cached)
     asyncio.run(_serve())

@@ -11,7 +11,10 @@ from pathlib import Path
 from subprocess import PIPE
 from typing import Concatenate, Final, ParamSpec, TypeVar
 
+import wine
+
 from tests.bench.against import environment
+from tests.support.fast_kdf import active_kdf
 from tests.upgrade.next_release import ROOT, Release
 from tests.upgrade.old_app import App
 
@@ -19,16 +22,41 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 COMMIT: Final = "43ee79cd"
+PREVIOUS_VERSION: Final = "0.1.0"
 PREVIOUS_RULES: Final = 1
 DROPPED_DEPENDENCIES: Final = ("latex2mathml", "ziamath")
+BUILD_FOLDER: Final = ROOT / "build" / f"release-{COMMIT}"
 
 
-def check_out(folder: Path) -> Release:
-    """Unpack `COMMIT` with its own tests, and install beside it the packages that only it needs."""
+def _unpack(folder: Path) -> None:
+    folder.mkdir(parents=True, exist_ok=True)
     archive = folder / "source.zip"
     subprocess.run(("git", "archive", "-0", "--output", str(archive), COMMIT), cwd=ROOT, check=True)
     shutil.unpack_archive(archive, folder)
     archive.unlink()
+
+
+def build_installers(command: str) -> list[Path]:
+    """Return what that release's `packaging/build.py COMMAND` builds, the app first. It runs only once."""
+    output = BUILD_FOLDER / "build"
+    log = output / f"{command}.log"
+    if not output.exists():
+        _unpack(BUILD_FOLDER)
+        output.mkdir()
+        (output / "wine").symlink_to(wine.UNPACKED)
+    if not log.exists():
+        if command == "windows" and wine.installed_version() < wine.MIN_VERSION:
+            wine.ensure_unpacked()
+        # -S hides our packages, so the script sets up a .venv with that release's versions and models.
+        script = (sys.executable, "-S", "packaging/build.py", command)
+        log.write_bytes(subprocess.check_output(script, cwd=BUILD_FOLDER, env=environment(BUILD_FOLDER)))
+    lines = log.read_text("utf-8").splitlines()
+    return [output / Path(line).name for line in lines if line.endswith((".deb", ".msi"))]
+
+
+def check_out(folder: Path) -> Release:
+    """Unpack `COMMIT` with its own tests, and install beside it the packages that only it needs."""
+    _unpack(folder)
     shutil.copy(Path(__file__).with_name("old_app.py"), folder / "tests" / "upgrade")
     for arguments in (
         ("pip", "install", "-q", "--target", ".", "-c", "packaging/constraints.txt", *DROPPED_DEPENDENCIES),
@@ -63,7 +91,7 @@ class OldApp:
 
 @contextmanager
 def open_old_app(release: Release) -> Iterator[OldApp]:
-    command = release.module_command("tests.upgrade.old_app")
+    command = release.module_command("tests.upgrade.old_app", active_kdf())
     with subprocess.Popen(command, stdin=PIPE, stdout=PIPE, env=environment(release.folder)) as process:
         try:
             yield OldApp(process)

@@ -20,13 +20,14 @@ from wine import windows_path as windows_path  # noqa: E402
 DATA = Path("drive_c/ProgramData/lms-desktop")
 PROGRAMS = Path("drive_c/Program Files/LMS Desktop")
 SERVICES = r"HKLM\SYSTEM\CurrentControlSet\Services"
+SETTINGS_KEY = r"HKLM\Software\LMS Desktop"
 KEYS = (
-    r"HKLM\Software\LMS Desktop",
+    SETTINGS_KEY,
     rf"{SERVICES}\lms-desktop",
     rf"{SERVICES}\lms-desktop-gateway",
     rf"{SERVICES}\EventLog\Application\LMS Desktop",
 )
-MSIEXEC_TIMEOUT_S = 120
+MSIEXEC_TIMEOUT_S = 600
 SCREEN_TIMEOUT_S = 60.0
 KEY_REPEAT_S = 3.0
 

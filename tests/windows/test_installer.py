@@ -9,15 +9,15 @@ import socket
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 import pytest
 
-from lms_desktop import __version__
 from lms_desktop.client.machines import machines
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.signin import sign_in
@@ -38,10 +38,10 @@ from tests.packaging.video_sample import assert_plays_video
 from tests.support.polling import eventually, until
 from tests.support.programs import EXPECTED_REPORT, write_class
 from tests.tutor.model_folders import write_scripted_gpt2
+from tests.upgrade.installed import assert_has_only, assert_school_is_updated, fill_school
 from tests.upgrade.lab import TOTAL, grade_late_work
-from tests.upgrade.next_bundle import build_next_bundle
-from tests.upgrade.next_release import NEXT_VERSION
-from tests.windows.computer import ROOT, SERVICES, Computer, Screen, windows_path
+from tests.upgrade.previous_release import build_installers
+from tests.windows.computer import ROOT, SERVICES, SETTINGS_KEY, Computer, Screen, windows_path
 
 Installers = tuple[Path, Path]
 
@@ -63,13 +63,14 @@ def release_files() -> list[Path]:
 
 @pytest.fixture(scope="module")
 def installers(release_files: list[Path], tmp_path_factory: pytest.TempPathFactory) -> Installers:
-    """The app's MSI, and that of the next release."""
+    """The app's MSI, and a copy with other product and package codes, which installs as a major upgrade."""
     import msi
-    import windows
 
-    bundle = build_next_bundle(windows.BUNDLE, tmp_path_factory.mktemp("next") / "bundle")
-    upgrade = msi.build(bundle, bundle.with_name("next.msi"), NEXT_VERSION, int(time.time()))
-    shutil.rmtree(bundle)
+    upgrade = tmp_path_factory.mktemp("upgrade") / "upgrade.msi"
+    shutil.copyfile(release_files[0], upgrade)
+    code = f"{{{uuid.uuid5(msi.UPGRADE_CODE, 'copy')}}}".upper()
+    msi.execute_sql(upgrade, f"UPDATE `Property` SET `Value` = '{code}' WHERE `Property` = 'ProductCode'")
+    subprocess.run(["msibuild", upgrade, "-s", "LMS Desktop", "LMS Desktop", "x64;1033", code], check=True)
     return release_files[0], upgrade
 
 
@@ -194,7 +195,7 @@ def test_port_in_use_aborts_the_installation(
     assert is_uninstalled(computer)
 
 
-def test_gateway_service_is_off_until_enabled_and_survives_an_upgrade(
+def test_gateway_service_is_off_until_enabled(
     installers: Installers, computer: Computer, options: str
 ) -> None:
     def install(installer: Path, properties: str) -> str:
@@ -212,9 +213,7 @@ def test_gateway_service_is_off_until_enabled_and_survives_an_upgrade(
         == automatic
     )
     assert_gateway_answers(port)
-    assert install(installers[1], "") == automatic
-    assert_gateway_answers(port)
-    assert computer.msiexec(f"/x {windows_path(installers[1])} PURGE=1")[0] == 0
+    assert computer.msiexec(f"/x {windows_path(installers[0])} PURGE=1")[0] == 0
     assert is_uninstalled(computer)
     release_ports(port)
 
@@ -300,9 +299,8 @@ def test_submission_survives_leader_failure_and_upgrade(
             raise
         finally:
             app.kill()
-    assert asyncio.run(read_version_and_totals(computer, classroom)) == (NEXT_VERSION, [TOTAL])
+    assert asyncio.run(read_totals(computer, classroom)) == [TOTAL]
 
-    assert fails_launch_condition(computer, f"/i {windows_path(current)}"), "a downgrade was allowed"
     (computer.programs / "LICENSE").unlink()
     repair = "REINSTALL=ALL REINSTALLMODE=amus"  # equivalent to `msiexec /fa`, which Wine lacks
     status, log = computer.msiexec(f"/i {windows_path(upgrade)} {repair}")
@@ -321,6 +319,51 @@ def test_submission_survives_leader_failure_and_upgrade(
     assert status == 0, log
     assert is_uninstalled(computer)
     assert not computer.data.exists()
+
+
+@pytest.mark.llm
+def test_school_is_updated_from_the_previous_release(
+    release_files: list[Path], computer: Computer, options: str, tmp_path: Path
+) -> None:
+    import windows
+
+    def install(installer: Path, properties: str = "") -> None:
+        status, log = computer.msiexec(f"/i {windows_path(installer)} {properties}")
+        assert status == 0, log
+
+    def read_settings() -> set[str]:
+        lines = computer.run("reg", "query", SETTINGS_KEY, "/s").stdout.splitlines()
+        return {line for line in lines if "REG_SZ" in line and line.split()[0] != "version"}
+
+    program, addon = release_files
+    old_program, old_addon = build_installers("windows")
+    run = partial(run_installed, computer)
+    (port,) = reserve_ports(1)
+    properties = f'GATEWAY_OPTIONS="--port {port}" FIREWALL_SCOPE=10.1.0.0/16 SIGN_IN_FOLDER=H:'
+    install(old_program, f"{options} {properties}")
+    install(old_addon)
+    settings = read_settings()
+    assert len(settings) == 4
+    tutor_sample.add_model(run, tmp_path, windows_path(tmp_path))
+
+    with closing(DemoSchool(tmp_path / "school", ("PC-04",))) as school:
+        (node,) = school.nodes
+        node.folder.mkdir(parents=True)
+        node.data.symlink_to(computer.data)
+        golden = asyncio.run(fill_school(school))
+        install(program)
+        asyncio.run(assert_school_is_updated(school, golden))
+    status, output = run("verify", windows_path(school.folder / "documents" / "receipt.pdf"))
+    assert status == 0, output
+    assert read_settings() == settings
+    socket.create_connection(("127.0.0.1", port)).close()
+    release_ports(port)
+
+    model, _result = tutor_sample.ask(run, tmp_path, windows_path(tmp_path))
+    assert model == "reciter", "the old add-on works until it is updated"
+    install(addon)
+    assert_has_only(computer.programs, windows.BUNDLE, windows.ADDON / "addon")
+    assert fails_launch_condition(computer, f"/i {windows_path(old_program)}"), "a downgrade was allowed"
 
 
 def test_guest_provisioning_file_next_to_the_msi_is_used(
@@ -347,19 +390,13 @@ def test_tutor_add_on_generates_answers(
     release_files: list[Path], computer: Computer, options: str, tmp_path: Path
 ) -> None:
     """Neither Python nor a system C++ runtime is available (see `wine.SETTINGS`)."""
-    import msi
-
     program, addon = release_files
-    (old := tmp_path / "earlier" / "addon" / "old.txt").parent.mkdir(parents=True)
-    old.touch()
-    earlier = msi.build_addon(tmp_path / "earlier", tmp_path / "earlier.msi", __version__, int(time.time()))
     assert fails_launch_condition(computer, f"/i {windows_path(addon)}"), (
         "the add-on was installed without the app"
     )
-    for arguments in (f"{windows_path(program)} {options}", windows_path(earlier), windows_path(addon)):
+    for arguments in (f"{windows_path(program)} {options}", windows_path(addon)):
         status, log = computer.msiexec(f"/i {arguments}")
         assert status == 0, log
-    assert not (computer.programs / "addon" / old.name).exists()
 
     run = partial(run_installed, computer)
     tutor_sample.add_model(run, tmp_path, windows_path(tmp_path))
@@ -455,8 +492,8 @@ async def wait_until_synced(computer: Computer, node: DemoNode) -> NodeStatus:
         return await eventually(synced_status)
 
 
-async def read_version_and_totals(computer: Computer, classroom: Classroom) -> tuple[str, list[int | None]]:
-    """Return the Windows node's version and the course totals that the instructor sees through it."""
+async def read_totals(computer: Computer, classroom: Classroom) -> list[int | None]:
+    """Return the course totals that the instructor sees through the Windows node."""
     async with service(computer) as link:
         staff = await sign_in(
             link,
@@ -464,7 +501,7 @@ async def read_version_and_totals(computer: Computer, classroom: Classroom) -> t
             passphrase=classroom.passphrase("omar"),
             user_data=classroom.school.folder / "omar",
         )
-        return (await link.hello()).version, await percents(classroom, staff)
+        return await percents(classroom, staff)
 
 
 async def wait_for_submission(classroom: Classroom) -> None:
