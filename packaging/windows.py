@@ -62,7 +62,7 @@ MARKERS = {
     "python_version": VERSIONS[-1],
     "python_full_version": f"{VERSIONS[-1]}.0",
 }
-FREEZE_TIMEOUT_S = 1200
+FREEZE_TIMEOUT_S = 3600
 
 
 def platform_options(version: str) -> list[str]:

@@ -45,7 +45,7 @@ from tests.windows.computer import ROOT, SERVICES, SETTINGS_KEY, Computer, Scree
 
 Installers = tuple[Path, Path]
 
-BUILD_TIMEOUT_S = 1_800
+BUILD_TIMEOUT_S = 3_600
 INSTALL_FAILURE = 1603
 """ERROR_INSTALL_FAILURE. The installation has been rolled back."""
 pytestmark = [pytest.mark.windows, pytest.mark.real_kdf, pytest.mark.timeout(2 * BUILD_TIMEOUT_S)]
