@@ -22,6 +22,8 @@ def image(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPa
     sources = (ROOT, Path(sys.prefix), Path(sys.base_prefix))
     if any(path.stat().st_dev != Path("/").stat().st_dev for path in sources):
         pytest.skip("the overlay shows only the root file system")
+    if any(path.is_relative_to("/tmp") for path in sources):
+        pytest.skip("the overlay has its own /tmp")
     monkeypatch.syspath_prepend(ROOT / "packaging")
     import deb
     import licences
