@@ -77,7 +77,7 @@ def run_gui_scenario(
     with x_server(size) as display:
         environment = {**os.environ, "DISPLAY": display, "QT_QPA_PLATFORM": "xcb", "LC_ALL": "C.UTF-8"}
         result = subprocess.run(
-            [*wrapper, sys.executable, "-m", module, str(folder)],
+            [*wrapper, sys.executable, "-X", "faulthandler", "-m", module, str(folder)],
             env=environment,
             capture_output=True,
             text=True,

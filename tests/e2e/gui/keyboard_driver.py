@@ -7,7 +7,6 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from PySide6.QtCore import Qt
 from PySide6.QtWidgets import (
     QAbstractButton,
     QAbstractItemView,
@@ -22,6 +21,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from lms_desktop.views.widgets.focus import tab_order
 from tests.e2e.gui.driver import GuiDriver, file_dialogs, file_name_field, xdotool
 from tests.support.polling import eventually
 from tests.views.school import get_demo_person
@@ -230,7 +230,7 @@ def _button_mnemonic(widget: QWidget) -> str:
 
 def _label_mnemonic(top: QWidget, widget: QWidget) -> str:
     for text in top.findChildren(QLabel):
-        if text.isVisible() and text.buddy() is not None and text.buddy() in (widget, widget.focusProxy()):
+        if text.isVisible() and text.buddy() is not None and widget.isAncestorOf(text.buddy()):
             match = re.search(r"&(\w)", text.text().replace("&&", ""))
             if match:
                 return match[1].lower()
@@ -246,20 +246,11 @@ def _is_closer_backwards(widget: QWidget) -> bool:
     start = QApplication.focusWidget()
     if start is None or start.window() is not widget.window():
         return False
-
-    def steps(follow: Callable[[QWidget], QWidget | None]) -> int:
-        count, current = 0, follow(start)
-        while current is not None and current is not start and current is not widget:
-            if (
-                current.isVisible()
-                and current.isEnabled()
-                and current.focusPolicy() & Qt.FocusPolicy.TabFocus
-            ):
-                count += 1
-            current = follow(current)
-        return count
-
-    return steps(QWidget.previousInFocusChain) < steps(QWidget.nextInFocusChain)
+    stops = list(tab_order(widget.window(), start))
+    if start not in stops or widget not in stops:
+        return False
+    forwards = (stops.index(widget) - stops.index(start)) % len(stops)
+    return forwards > len(stops) / 2
 
 
 async def _wait_for_focus_change(before: QWidget | None) -> None:
