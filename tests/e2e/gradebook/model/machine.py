@@ -77,12 +77,12 @@ from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_record, load_records
 from lms_desktop.client.report_cards import issuing
-from lms_desktop.client.submissions.submit import wait_for_submission
+from lms_desktop.client.submissions.submit import has_submitted_since, wait_for_submission
 from lms_desktop.demo.school import ZONE
 from lms_desktop.locales import get_locale
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType, get_assignment
-from lms_desktop.school.deadlines import HOUR, from_local
+from lms_desktop.school.deadlines import HOUR, MINUTE, from_local
 from lms_desktop.school.discussions.moderation import TopicPostHide
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.school.gradebook.terms import SchoolTerm
@@ -283,9 +283,13 @@ class SchoolYear(RuleBasedStateMachine):
         course, item = self._find(student, title)
         if item.closes is None or not (item.expects_work and item.has_closed(student, self.today)):
             return
+        session = self.students[student]
+        closing = self._evening(item.closes)
+        if await has_submitted_since(session, course.items[title], closing + MINUTE):
+            return  # The closing date was set afterwards. No version can claim to precede an earlier one.
         path = self.folder / "work.txt"
         path.write_text(f"Held on day {self.today}")
-        await submit_claiming(self.students[student], course.items[title], path, self._evening(item.closes))
+        await submit_claiming(session, course.items[title], path, closing)
         item.work[student].hold(self.today)
 
     @rule(student=STUDENTS, title=titles("essay", "report"))
