@@ -146,7 +146,7 @@ async def take_quiz(mia: BlindStudent) -> None:
     await mia.choose("Midterm")
     await mia.settle()
     await mia.move_to("Answer all questions")
-    await mia.choose("Start")
+    await mia.choose("Start attempt")
     await mia.hear(r"Question 1 of 3.*x minus 1 is less than minus 3")
     await mia.move_to("radio button")
     await mia.move_to("minus 5", "Down")

@@ -57,7 +57,8 @@ async def check_unclear_marks(story: PaperStory) -> None:
     by_hand = find_sheet(story.sheets, *scanning.WITHOUT_CODES)
     expected = [(name, UNCLEAR_QUESTION) for name in UNCLEAR_MARKS]
     expected += [(by_hand.name, answer.question) for answer in by_hand.answers.values()]
-    assert [each for each in expected if each not in asked] == []
+    not_asked = [each for each in expected if each not in asked]
+    assert not not_asked, f"these marks were not queued: {not_asked}"
     assert len(asked) <= MAX_UNCLEAR_SHARE * sum(len(sheet.answers) for sheet in story.sheets)
 
 

@@ -126,6 +126,8 @@ class Desk(GuiDriver):
         wanted = box.findText(text, Qt.MatchFlag.MatchStartsWith)
         assert wanted >= 0, f"{name} does not offer {text}"
         await self.click_on(box)
+        if not box.view().isVisible():  # Qt takes a slow click for a drag, which closes the list again.
+            await self.press_keys("F4")
         await eventually(box.view().isVisible, "the list")
         await self.press_keys("Home", *wanted * ["Down"], "Return")
         await eventually(lambda: box.currentIndex() == wanted and not box.view().isVisible(), text)
