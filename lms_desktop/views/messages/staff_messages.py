@@ -25,7 +25,7 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.view_state import ViewStateMixin, pop_view_state
 
-INITIAL_WIDTHS = (495, 515)  # list, thread
+INITIAL_WIDTHS = (420, 590)  # list, thread
 MIN_WIDTHS = (290, 420)
 SENT = "sent"
 FILTERS: tuple[tuple[str, ThreadState | str | None], ...] = (

@@ -61,8 +61,8 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.number_fields import SpinBox
 from lms_desktop.views.widgets.tables import Column, Table
 
-LIST_WIDTH = 480
-CONVERSATION_WIDTH = 530
+LIST_WIDTH = 470
+CONVERSATION_WIDTH = 540
 MAX_CONVERSATION_WIDTH = 760
 MIN_WIDTHS = (350, 330)  # list, conversation
 MODE_TONES = {TutorMode.ON: "success", TutorMode.HINTS: "accent", TutorMode.OFF: "warning"}

@@ -62,6 +62,8 @@ TONE_ROLE = Qt.ItemDataRole.UserRole + 1
 TEXT_EXTRA_WIDTH = 2 * PADDING + 4
 MIN_STRETCH_WIDTH = 150  # The table scrolls rather than elide a stretch column's text to less.
 MAX_PREFERRED_WIDTH = 480  # per column, in pixels
+FIXED_COLUMN_SHARE = 240
+"""Beyond these pixels a fixed column waits for the stretch columns, so one long name cannot squeeze them."""
 MEASURED_ROWS = 50
 LINK_ICON_SIZE = 16
 LINK_WIDTH = LINK_ICON_SIZE + 6  # with the gap before the text
@@ -502,7 +504,11 @@ class Table(QTableView, ViewStateMixin, Generic[Row]):
         nominal = {number: column.width for number, column in columns.items()}
         stretched = {number: available for number, column in columns.items() if not column.width}
         widths = {number: self._readable_width(number, needed[number]) for number in columns}
-        for targets in (capped, nominal, needed, stretched):
+        first_shares = {
+            number: width if number in stretched else min(width, FIXED_COLUMN_SHARE)
+            for number, width in capped.items()
+        }
+        for targets in (first_shares, capped, nominal, needed, stretched):
             _grow_towards(widths, targets, available)
         self._preferred_width = sum(max(capped[number], nominal[number]) for number in columns)
         self._widths |= widths
