@@ -254,7 +254,7 @@ def test_copies_expire_with_the_pairing(classroom: Classroom, monkeypatch: pytes
         monkeypatch.setattr(Admission, "now_ms", lambda _self: device.expires)
         async with phone.tab() as app:
             assert app.status.state == "unpaired"
-            assert not copies(phone.storage)
+            await eventually(lambda: not copies(phone.storage), "the copies to be deleted")
 
     with_phone(classroom, scenario)
 
