@@ -13,6 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 from functools import cache
+from itertools import takewhile
 from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar, cast, dataclass_transform, overload
 
 import msgspec
@@ -138,7 +139,7 @@ def required_version(value: object) -> int:
     if isinstance(value, tuple | list):
         return max(map(required_version, value), default=1)
     if isinstance(value, Record) and has_additions(type(value)):
-        fields = _encoded_fields(value)
+        fields = dict(zip(value.__struct_fields__, _encoded_fields(value), strict=False))
         added = added_fields(type(value))
         versions = (added[name].version for name in fields if name in added)
         return max([value.SINCE, *versions, *map(required_version, fields.values())])
@@ -158,27 +159,34 @@ def at_version(value: R, version: int) -> R:
     return cast(R, type(value)(**fields))
 
 
-def _encoded_fields(record: Record) -> dict[str, object]:
-    fields = msgspec.structs.asdict(record)
-    added = added_fields(type(record))
-    for name in reversed(record.__struct_fields__):
-        if name not in added or fields[name] != added[name].default:
+@cache
+def _omissible_defaults(record: type[Record]) -> tuple[object, ...]:
+    """Return the defaults of the added fields at the end of a record, last first."""
+    added = added_fields(record)
+    names = takewhile(lambda name: name in added, reversed(record.__struct_fields__))
+    return tuple(added[name].default for name in names)
+
+
+def _encoded_fields(record: Record) -> list[object]:
+    fields = list(msgspec.structs.astuple(record))
+    for default in _omissible_defaults(type(record)):
+        if fields[-1] != default:
             break
-        del fields[name]
+        fields.pop()
     return fields
 
 
-_CONTAINERS: Final = (tuple, list, Record)
+_SCALARS: Final = frozenset({int, str, bytes, bool})
 
 
 def _omit_unused_fields(value: object) -> object:
-    if isinstance(value, Record):
-        if not has_additions(type(value)):
-            return value
-        value = as_array(value, list(_encoded_fields(value).values()))
     if isinstance(value, (tuple, list)):
-        return [_omit_unused_fields(part) if isinstance(part, _CONTAINERS) else part for part in value]
-    return value
+        parts = value
+    elif isinstance(value, Record) and has_additions(type(value)):
+        parts = as_array(value, _encoded_fields(value))
+    else:
+        return value
+    return [part if type(part) in _SCALARS or part == () else _omit_unused_fields(part) for part in parts]
 
 
 def as_array(record: Record, fields: list[object]) -> list[object]:
