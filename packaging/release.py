@@ -1,9 +1,12 @@
-"""Assemble a release: the wheel, installers, bills of materials, licence notices and checksums."""
+"""Assemble a release: the wheel, installers, documentation, bills of materials, licence notices and checksums."""
 
 from __future__ import annotations
 
 import hashlib
 import shutil
+import subprocess
+import sys
+import tempfile
 import uuid
 import zipfile
 from collections.abc import Mapping
@@ -41,6 +44,7 @@ def assemble(installers: Mapping[Path, Path], target: Path, date: int) -> list[P
         bill = _bill_of_materials(installer, bundle, date)
         (target / f"{installer.name}.cdx.json").write_text(bill, "utf-8")
     _write_notices(installers, target / f"lms-desktop_{__version__}_licences.zip")
+    _write_documentation(target / f"lms-desktop_{__version__}_documentation.zip")
     lines = [f"{_sha256(path)}  {path.name}\n" for path in sorted(target.iterdir())]
     (target / CHECKSUMS).write_text("".join(lines), "utf-8")
     return sorted(target.iterdir())
@@ -84,6 +88,15 @@ def _write_notices(installers: Mapping[Path, Path], destination: Path) -> None:
             texts = sorted(filter(Path.is_file, (bundle / licences.FOLDER).glob("*/**/*")))
             for path in (bundle / "LICENSE", bundle / licences.LIST, *texts):
                 archive.write(path, installer.name / path.relative_to(bundle))
+
+
+def _write_documentation(destination: Path) -> None:
+    """Archive the site, for schools without internet."""
+    with tempfile.TemporaryDirectory() as folder:
+        site = Path(folder, "documentation")
+        command = [sys.executable, "-m", "mkdocs", "build", "--quiet", "--site-dir", str(site)]
+        subprocess.run(command, cwd=ROOT, check=True)
+        shutil.make_archive(str(destination.with_suffix("")), "zip", folder)
 
 
 def _sha256(path: Path) -> str:

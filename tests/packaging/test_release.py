@@ -42,6 +42,7 @@ def test_the_checksums_cover_exactly_the_files_of_this_release(folder: Path) -> 
         *(f"{name}.cdx.json" for name in CONTENTS),
         f"lms_desktop-{__version__}-py3-none-any.whl",
         f"lms-desktop_{__version__}_licences.zip",
+        f"lms-desktop_{__version__}_documentation.zip",
     }
     assert listed == {name: hashlib.sha256((folder / name).read_bytes()).hexdigest() for name in listed}
 
@@ -64,3 +65,10 @@ def test_the_notices_contain_the_licence_texts(folder: Path) -> None:
         assert b"pyzmq" in archive.read("lms-desktop_1.deb/THIRD-PARTY.txt")
         assert b"Apache License" in archive.read("lms-desktop_1.msi/licences/pynacl/LICENSE")
         assert b"github.com/strukturag/libheif" in archive.read("lms-desktop_1.msi/THIRD-PARTY.txt")
+
+
+def test_the_documentation_has_its_pages_and_pictures(folder: Path) -> None:
+    with zipfile.ZipFile(next(folder.glob("*_documentation.zip"))) as archive:
+        assert b'href="guides/usb-stick.html"' in archive.read("documentation/index.html")
+        assert b"Prepare a USB stick" in archive.read("documentation/guides/usb-stick.html")
+        assert "documentation/images/plan-student.png" in archive.namelist()
