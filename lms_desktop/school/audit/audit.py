@@ -20,6 +20,7 @@ from lms_desktop.school.paper.placements import STUDENT_SCANS_SQL
 from lms_desktop.school.people.erasures import (
     Departure,
     erasure_mark,
+    note_unmarked_erasure,
     require_not_returned,
     schedule_erasure,
     scheduled_erasures,
@@ -216,6 +217,8 @@ def _apply_purge(db: Database, command: Purge, ctx: CommandContext) -> RuleResul
         end_grants(db, "person", command.person)
         if active_rules_version(db) >= 2:
             _mark_erasure(db, command.person, ctx)
+        else:
+            note_unmarked_erasure(db, command.person)
     return RuleResult(
         effects, ~Changes.NOTHING, person=command.person, count=len(newly_erased), subject=command.reason
     )

@@ -18,7 +18,7 @@ from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.encrypted_items import EncryptedItem
 from lms_desktop.school.messages.threads import ThreadPost
 from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
-from lms_desktop.school.people.erasures import erasure_mark, schedule_erasure
+from lms_desktop.school.people.erasures import erasure_mark, has_unmarked_erasure, schedule_erasure
 from lms_desktop.school.people.people import Role, get_person
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RecordSave
@@ -199,7 +199,7 @@ def _predates_erasure(db: Database, command: Command, student: int) -> bool:
         for part in (command, *astuple(command))
         if isinstance(part, Command | EncryptedItem)
     )
-    return max(stamps) < erasure_mark(db, student)
+    return max(stamps) < erasure_mark(db, student) or has_unmarked_erasure(db, student)
 
 
 def is_recorded_rejection(db: Database, index: int) -> bool:

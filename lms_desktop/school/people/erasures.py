@@ -27,7 +27,8 @@ CREATE TABLE IF NOT EXISTS school_erasure_marks (
 CREATE TABLE IF NOT EXISTS school_departures (
     person INTEGER PRIMARY KEY,
     position INTEGER NOT NULL,
-    timestamp INTEGER NOT NULL
+    timestamp INTEGER NOT NULL,
+    has_unmarked_erasure INTEGER NOT NULL
 );
 CREATE TABLE IF NOT EXISTS school_scheduled_erasures (position INTEGER PRIMARY KEY);
 """)
@@ -48,6 +49,17 @@ def require_not_returned(db: Database, person: int | None, departure: Departure)
 def set_erasure_mark(db: Database, person: int, index: int) -> None:
     """Record that the purge at log index `index` erased all of a person's content."""
     db.execute("INSERT OR REPLACE INTO school_erasure_marks VALUES (?, ?)", (person, index))
+
+
+def note_unmarked_erasure(db: Database, person: int) -> None:
+    """Remember an erasure under rules version 1, if its person has left, until they return."""
+    db.execute("UPDATE school_departures SET has_unmarked_erasure = 1 WHERE person = ?", (person,))
+
+
+def has_unmarked_erasure(db: Database, person: int) -> bool:
+    """Return whether a leaver was erased under rules version 1. All their work must predate that."""
+    sql = "SELECT count(*) FROM school_departures WHERE person = ? AND has_unmarked_erasure"
+    return bool(select_int(db, sql, (person,)))
 
 
 def erasure_mark(db: Database, person: int) -> int:

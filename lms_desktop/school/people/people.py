@@ -384,7 +384,7 @@ def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: Comman
         db.execute("DELETE FROM school_departures WHERE person = ?", (command.person,))
     else:
         departure = (command.person, ctx.index, ctx.timestamp)
-        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?)", departure)
+        db.execute("INSERT OR IGNORE INTO school_departures VALUES (?, ?, ?, 0)", departure)
         end_grants(db, "person", command.person)
     return RuleResult(
         (command.person, command.active),
