@@ -233,7 +233,8 @@ class CourseImport:
                 titles.remove(item.title)
                 self._present.add(item.plan_id)
         await self._bank.load()
-        self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank)
+        is_repeat = any(item.plan_id in self._present for item in self._model.items)
+        self._question_ids = await asyncio.to_thread(_match_questions, self._model, self._bank, is_repeat)
         await self._protect_answers()
         history = await load_records(
             session, ImportHistory, course=course, skip_locked=self._restores_deleted
@@ -513,15 +514,28 @@ def _history_key(question: QuizItem) -> int:
     return int.from_bytes(content_key(question)[:6])
 
 
-def _match_questions(model: CourseModel, bank: ItemBank) -> dict[int, int]:
-    """Return the bank IDs of the model's questions. Each question of the bank matches at most one."""
+def _match_questions(model: CourseModel, bank: ItemBank, is_repeat: bool) -> dict[int, int]:
+    """Return the bank IDs of the model's questions. Each question of the bank matches at most one.
+
+    Args:
+        is_repeat: The export was imported before. Under rules version 1, that left out the hints.
+    """
+    questions = {index: question.item for index, question in enumerate(model.questions) if question.item}
+    matches = _match_content(questions, bank, taken=set())
+    unmatched = {index: item for index, item in questions.items() if item.hints and index not in matches}
+    if is_repeat and unmatched:
+        without_hints = {index: item.without_hints() for index, item in unmatched.items()}
+        matches |= _match_content(without_hints, bank, taken=set(matches.values()))
+    return matches
+
+
+def _match_content(questions: Mapping[int, QuizItem], bank: ItemBank, taken: set[int]) -> dict[int, int]:
     unmatched: dict[bytes, list[int]] = {}
-    for index, question in enumerate(model.questions):
-        if question.item:
-            unmatched.setdefault(content_key(question.item), []).append(index)
+    for index, question in questions.items():
+        unmatched.setdefault(content_key(question), []).append(index)
     matches: dict[int, int] = {}
     for key, item in (*bank.items.items(), *bank.earlier_versions):
-        if key not in matches and (indexes := unmatched.get(content_key(item))):
+        if key not in matches and key not in taken and (indexes := unmatched.get(content_key(item))):
             matches[key] = indexes.pop(0)
     return {index: key for key, index in matches.items()}
 

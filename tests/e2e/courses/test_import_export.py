@@ -1,6 +1,7 @@
 """Importing and exporting whole courses on real nodes."""
 
 import asyncio
+import dataclasses
 import tempfile
 import zipfile
 from functools import partial
@@ -11,6 +12,7 @@ import pytest
 from lxml import etree
 from msgspec.structs import replace
 
+from lms_desktop.assessment.items import PracticeHint
 from lms_desktop.client.bulk_publishing import publish_items, unpublish_item
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.drafts import list_drafts
@@ -336,6 +338,28 @@ def test_importing_again_respects_what_changed_in_between(classroom: Classroom, 
         await job.run(options := await job.previous_options())
         await bank.load()
         assert (len(bank.items), options.as_drafts) == (4, True)
+
+    asyncio.run(scenario())
+
+
+def test_importing_again_recognises_questions_that_were_stored_without_hints(
+    classroom: Classroom, mbz: Path
+) -> None:
+    """As 0.1.0 stored them, and as this release does until every computer is updated."""
+
+    async def scenario() -> None:
+        omar = classroom.instructor
+        course = await import_new(omar, mbz)
+        source = await read(mbz)
+        questions = tuple(
+            replace(each, item=each.item and replace(each.item, hints=(PracticeHint("Think."),)))
+            for each in source.model.questions
+        )
+        with_hints = dataclasses.replace(source, model=replace(source.model, questions=questions))
+        await CourseImport(omar, course, with_hints).run(ImportOptions())
+        bank = ItemBank(omar, course)
+        await bank.load()
+        assert len(bank.items) == 4
 
     asyncio.run(scenario())
 
