@@ -1,4 +1,4 @@
-"""Assemble a release: the wheel, installers, documentation, bills of materials, licence notices and checksums."""
+"""Assemble a release: the wheel, installers, documentation, bills of materials, notices and checksums."""
 
 from __future__ import annotations
 
