@@ -226,6 +226,9 @@ class CourseworkPage(Page):
             self._needs_new_editor = True
             self._build_result_tabs(work)
             self._build_posts_tab(work)
+            if before and work.row and work.row.content.is_on_paper:
+                # A quiz that moves to paper is briefly a draft, whose tabs do not show the next step.
+                self.tabs.setCurrentIndex(Tab.RESULTS)
         elif (
             work.row
             and before

@@ -56,7 +56,7 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
     omar = open_app("A").sign_in("omar")
     students = list_students(omar)[:2]
     work = omar.run(publish_test(omar.window.session, create_class(omar, *students), is_on_paper=False))
-    open_coursework(omar, work.record)
+    open_coursework(omar, work.record, Tab.DETAILS)
     omar.press("coursework.print")
     assert "could already read these questions" in omar.visible_text(omar.dialog("move_to_paper"))
     omar.press("move_to_paper.ok")
@@ -78,7 +78,6 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
     (run,) = stored_runs(omar)
     assert run.students == (*students, SPARE, SPARE)
     omar.press("print_test.cancel")
-    omar.page.tabs.setCurrentIndex(Tab.RESULTS)
     omar.settle()
     assert omar.find("coursework.scripts").property("kind") == "primary"
 
