@@ -134,8 +134,8 @@ FAULTS = {
     "correction is scaled twice": (
         "client/grading/grades.py",
         "e2e/gradebook/test_changes.py::test_a_correction_after_a_rescale_is_not_scaled_again",
-        "replace(content, scale=row.scale),\n",
-        "content,\n",
+        "return replace(content, scale=row.scale, ",
+        "return replace(content, ",
     ),
     "collecting makes work late": (
         "client/workspaces/collecting.py",
