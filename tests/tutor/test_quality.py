@@ -43,6 +43,7 @@ def test_most_absent_topics_are_not_answered_in_other_languages(corpus: IndexedC
     assert verdicts.count(AnswerStatus.ANSWERED) <= len(questions) / 3
 
 
+@pytest.mark.timeout(1800)  # It reranks every question, which takes minutes of CPU time.
 def test_hit_at_3_meets_threshold_and_quotes_are_verbatim(
     corpus: IndexedCorpus, classifications: Sequence[Classification]
 ) -> None:
