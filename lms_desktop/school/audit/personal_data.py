@@ -125,7 +125,7 @@ FACT_SOURCES: Final = (
     FactSource(
         "school_enrolments", N_("Group"), 'JOIN school_groups r USING ("group")', "t.course", time="NULL"
     ),
-    FactSource("school_absences", N_("Enrolled"), _COURSE, time="t.joined_at"),
+    FactSource("school_absences", N_("Added to the course"), _COURSE, time="t.joined_at"),
     FactSource("school_absences", N_("No longer enrolled"), f"{_COURSE} AND t.left_at", time="t.left_at"),
     FactSource("school_reads", N_("Opened"), f"JOIN school_materials a USING (material) {_TITLE}"),
     FactSource("school_assignments_seen", N_("Opened"), _ASSIGNMENT, time="NULL"),
