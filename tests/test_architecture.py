@@ -238,3 +238,9 @@ def test_the_installed_pyside_does_not_abort_on_this_python() -> None:
     import PySide6
 
     assert PySide6.__version_info__[:2] < (6, 12)
+
+
+def test_no_pattern_repeats_a_group_possessively() -> None:
+    """Python before 3.11.5, as in Debian 12, matches these wrongly (gh-106052). Use `(?>...)` instead."""
+    possessive = re.compile(r"(?<![\\(])\)(?:[*+?]|\{[\d,]+\})\+")
+    assert not [path_in_package(module) for module in MODULES if possessive.search(module.read_text("utf-8"))]

@@ -29,7 +29,7 @@ from lms_desktop.text.word_equations import replace_word_equations
 _IN_TEX: Final = r"(?:(?!</?(?:t[dhr]|li|h\d|img|code|pre)[ >]|(?<!\\)\\[(\[]).){1,4000}?"
 _TEX_OR_MARKUP: Final = re.compile(
     r'<(pre|code|math|style|script)\b.*?(?:</\1>|\Z)|<span class="math"[^<>]*>\$[^<]*'
-    r'|<[a-zA-Z](?:="[^"]*+"|=|[^<>=]++){0,100}+>'  # an attribute may hold unescaped TeX or MathML
+    r'|<[a-zA-Z](?>(?:="[^"]*+"|=|[^<>=]++){0,100})>'  # an attribute may hold unescaped TeX or MathML
     r"|<!--.*?(?:-->|\Z)"
     rf"|\\\((?P<inline>{_IN_TEX})\\\)|\\\[(?P<brackets>{_IN_TEX})\\\]|\$\$(?!\$)(?P<dollars>{_IN_TEX})\$\$"
     rf"|\[(?:la)?tex\](?P<inline_tag>{_IN_TEX})\[/(?:la)?tex\]"
@@ -39,9 +39,9 @@ _TEX_OR_MARKUP: Final = re.compile(
 )
 _HAS_MATHS: Final = re.compile(r"<math\b|\\\(|\$(?=[^$<>]{1,300}\$)[^$<>]*(?:\\[a-zA-Z]{2}|\^|_\{)")
 _TRANSLATION: Final = re.compile(
-    r"\{mlang\s+(?P<codes>[\w, -]{1,50})\}(?P<text>(?:(?!\{mlang).)*+)\{mlang\s*\}"
+    r"\{mlang\s+(?P<codes>[\w, -]{1,50})\}(?P<text>(?>(?:[^{]++|\{(?!mlang))*))\{mlang\s*\}"
     r"""|<span(?=[^<>]*\bmultilang\b)[^<>]*\slang=["']?(?P<code>[\w-]+)[^<>]*>"""
-    r"(?P<span>(?:(?!</?span).|<span\b(?:(?!</?span).)*+</span>)*+)</span>",
+    r"(?P<span>(?>(?:[^<]++|<(?!/?span)|<span\b(?>(?:[^<]++|<(?!/?span))*)</span>)*))</span>",
     re.DOTALL | re.IGNORECASE,
 )
 _IMAGE_SIGNATURES: Final = {

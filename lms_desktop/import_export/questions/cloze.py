@@ -21,7 +21,7 @@ from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.import_export.questions.conversion import percent_credit, range_answer, unsupported
 from lms_desktop.import_export.questions.html_text import TextImporter
 
-CLOZE: Final = re.compile(r"\{(\d*):([A-Z_]+):((?:\\\}|(?!\{\d*:[A-Z_]+:)[^}])++)\}")
+CLOZE: Final = re.compile(r"\{(\d*):([A-Z_]+):((?>(?:[^\\{}]++|\\\}|(?!\{\d*:[A-Z_]+:)[^}])+))\}")
 _ANSWER: Final = re.compile(r"\s*(=|%-?[\d.,]+%)?(.*?)(?:(?<![\\&])(?<!&amp;)#(.*))?", re.DOTALL)
 
 
