@@ -267,7 +267,7 @@ class World:
             self.genesis.cluster_id,
             tuple((machine, attestation_time) for machine in attestations),
             voters,
-            log=FakeLogView(self),
+            log=FakeLogView(weakref.proxy(self)),  # A cycle through a context is never garbage-collected.
             arrival=arrival,
         )
         result = apply(self.db, command.KIND, command.body(), context)
