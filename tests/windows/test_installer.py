@@ -129,9 +129,10 @@ def keys(computer: Computer) -> dict[str, str]:
     return {name: identity[name] for name in ("ed25519", "curve")}
 
 
-def is_uninstalled(computer: Computer) -> bool:
-    """Return whether the program's files and registry keys are gone. Ignores its data."""
-    return not computer.programs.exists() and not computer.registry_keys()
+def assert_uninstalled(computer: Computer) -> None:
+    """Check that the program's files and registry keys are gone. Ignores its data."""
+    assert not computer.programs.exists(), list(computer.programs.rglob("*"))
+    assert computer.registry_keys() == []
 
 
 def expired(file: Path, folder: Path) -> Path:
@@ -162,7 +163,7 @@ def test_unsupported_windows_version_aborts_the_installation(
 ) -> None:
     computer.run("winecfg", "-v", "win7")
     assert fails_launch_condition(computer, f"/i {windows_path(installers[0])}")
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
 
 
 @pytest.mark.parametrize(
@@ -181,7 +182,7 @@ def test_invalid_provisioning_file_aborts_the_installation(
     status, log = computer.msiexec(arguments)
     assert status == INSTALL_FAILURE
     assert re.search(reason, log)
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
     assert not computer.data.exists()
 
 
@@ -192,7 +193,7 @@ def test_port_in_use_aborts_the_installation(
         status, log = computer.msiexec(f"/i {windows_path(installers[0])} {options}")
     assert status == INSTALL_FAILURE
     assert f"Port {ports[1]} is in use by another program. Close that program" in log
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
 
 
 def test_gateway_service_is_off_until_enabled(
@@ -214,7 +215,7 @@ def test_gateway_service_is_off_until_enabled(
     )
     assert_gateway_answers(port)
     assert computer.msiexec(f"/x {windows_path(installers[0])} PURGE=1")[0] == 0
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
     release_ports(port)
 
 
@@ -230,7 +231,7 @@ def test_data_on_an_unfrozen_volume_survives_repair_upgrade_and_removal(
     status, log = computer.msiexec(f"/i {first} {properties}")
     assert status == INSTALL_FAILURE
     assert "is not available (T:" in log
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
 
     (tmp_path / "other.txt").touch()
     (computer.prefix / "dosdevices" / "t:").symlink_to(tmp_path)
@@ -252,7 +253,7 @@ def test_data_on_an_unfrozen_volume_survives_repair_upgrade_and_removal(
     assert not (computer.data / "machine.key").exists()
 
     msiexec(f"/x {second} PURGE=1")
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
     assert [path.name for path in tmp_path.iterdir()] == ["other.txt"]
 
 
@@ -264,7 +265,7 @@ def test_unwritable_data_folder_aborts_the_installation(
     status, log = computer.msiexec(f"/i {windows_path(installers[0])} {options}")
     assert status == INSTALL_FAILURE
     assert re.search(r"lms-desktop.*: .*\. Check the disk for errors and free space", log)
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
 
 
 def test_submission_survives_leader_failure_and_upgrade(
@@ -317,7 +318,7 @@ def test_submission_survives_leader_failure_and_upgrade(
     asyncio.run(wait_until_synced(computer, classroom.school.nodes[-1]))
     status, log = computer.msiexec(f"/x {windows_path(upgrade)} PURGE=1")
     assert status == 0, log
-    assert is_uninstalled(computer)
+    assert_uninstalled(computer)
     assert not computer.data.exists()
 
 
