@@ -1,4 +1,16 @@
-"""The Qt Widgets user interface. It uses `client` and `school`, holds no keys and opens no sockets."""
+"""The desktop app's user interface, built with Qt Widgets.
+
+Views display data and collect input. They read and write through `client`, and use the types of `school`.
+They hold no keys and open no sockets.
+
+`shell` has the main window, `screen` the base class of pages and `widgets` the reusable controls. `viewer`
+displays files and `editor` edits rich text. Most other packages hold the screens of one feature.
+
+Two terms appear everywhere. A route (`screen.page.Route`) is the address of a page, like a URL. A tone is the
+name of a theme colour, such as "success", "warning" or "danger".
+
+Start with `screen.page.Page`, then read a small page such as `courses.course_list.CoursesPage`.
+"""
 
 import builtins
 

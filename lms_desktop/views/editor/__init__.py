@@ -1,1 +1,6 @@
-"""The visual editor for pages, instructions, announcements and questions."""
+"""The visual editor for pages, instructions, announcements and questions.
+
+The user edits formatted text, which is stored as Markdown. Start with `editor.ContentEditor`, the widget that
+forms use: a toolbar above a `text_edit.RichTextEdit`. `document` converts content to and from Qt's document,
+`commands` changes the formatting, and `clipboard` converts what is pasted.
+"""

@@ -1,1 +1,5 @@
-"""Reviewing and restoring the changes that a disaster recovery orphaned."""
+"""Reviewing and restoring the changes that were lost in a disaster recovery.
+
+A recovery can continue from a log that lacks the latest changes. `lost_changes.LostChangesDialog` lists those
+changes for their author, who restores or discards them.
+"""

@@ -1,1 +1,8 @@
-"""The staff tabs of a published quiz: live monitor, item analysis and regrading."""
+"""The staff's screens for a published quiz: live monitoring, item analysis and grading.
+
+Start with `tabs.QuizResultTabs`, which combines `students.StudentMonitor` and `questions.ItemAnalysisTab`.
+`quiz_answers` and `script_answers` show one student's answers on the grading page.
+
+For a quiz on paper, `unclear_marks` and `written_answers` step through crops: the parts of scanned pages that
+hold one answer.
+"""
