@@ -1,4 +1,7 @@
-"""A grader's marks on a submitted file or a script. They are stored apart from it, and never modify it."""
+"""A grader's highlights, comments and pen strokes on a submitted file or a scanned paper test.
+
+Annotations are stored separately, so the student's work is never modified.
+"""
 
 from collections.abc import Iterable
 from enum import IntEnum
@@ -46,8 +49,9 @@ class Annotation(Record):
         page: 0-based.
         points: Two opposite corners per highlighted rectangle, the position of a comment, or a stroke.
         lines: For `LINES`, the first and last line, 0-based.
-        script_page: The `ScriptPage.id` of the scanned page that it is on. `submission` and `page` are then
-            0, and `points` are on the image before its `quarter_turns`. See `client.paper.annotations`.
+        script_page: For a paper test, the `ScriptPage.id` of the annotated page. `submission` and `page` are
+            then 0, and `points` refer to the scan before it is rotated by its `quarter_turns`. See
+            `client.paper.annotations`.
     """
 
     id: Number

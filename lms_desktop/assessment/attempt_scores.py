@@ -22,11 +22,12 @@ MarkComment = Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)]
 
 
 class ResponseMark(Record):
-    """What a grader gave one response.
+    """The points and the comment that a grader gave to one response.
 
     Attributes:
         points: If set, they take precedence over the answer key.
-        locale: If set, it replaces `Response.locale`: staff accepted a preview after the course's changed.
+        locale: If set, numbers are read in this locale instead of `Response.locale`. It is set when the
+            course's locale has changed and staff have accepted the preview of the new scores.
     """
 
     points: ItemPoints | None = None
@@ -48,12 +49,13 @@ class ResponseResult(Record):
 
 @dataclass(frozen=True, slots=True)
 class ScoredResponse:
-    """One question of an attempt.
+    """One question of an attempt, with the student's response and its score.
 
     Attributes:
-        is_manual: The answer key cannot score its response.
-        review_reason: Why not, if it is a typed answer. Empty for essays and uploads.
-        origin: Set if it was answered on paper. An empty field of `response` is then not always a blank.
+        is_manual: Whether staff must grade the response, because the answer key cannot score it.
+        review_reason: Why a typed answer could not be scored automatically. Empty for essays and uploads.
+        origin: Set if the question was answered on paper. An empty field of `response` may then be
+            handwritten, unclear or on a missing page, rather than left blank.
     """
 
     prompt: ItemPrompt
@@ -69,7 +71,11 @@ class ScoredResponse:
         return self.prompt.points if self.result.is_withdrawn else self.result.review.points
 
     def scaled(self, scale: PointScale) -> "ScoredResponse":
-        """Return it in the points of a rescaled quiz. Each is rounded, so scale a total separately."""
+        """Return a copy whose earned and possible points are multiplied by `scale`.
+
+        Each response is rounded on its own, so scale an attempt's total directly instead of adding up scaled
+        responses.
+        """
         review = self.result.review
         review = replace(review, points=review.points and scale.apply(review.points))
         prompt = replace(self.prompt, points=scale.apply(self.prompt.points))
@@ -88,7 +94,8 @@ def score_response(
     """Score one response. An unanswered essay or upload gets 0 without waiting for a grader.
 
     Args:
-        is_known: See `AnswerOrigin.is_known`.
+        is_known: False if part of an answer on paper could not be read, so that only a grader can give it
+            points.
     """
     if mark.locale:
         response = replace(response, locale=mark.locale)
@@ -113,7 +120,11 @@ def attempt_total(responses: Sequence[ScoredResponse]) -> int | None:
 
 
 def counted_attempt(totals: Sequence[int | None], settings: QuizSettings) -> int:
-    """Return the index of the attempt that gives the grade, or of one that must be graded to find out."""
+    """Return the index of the attempt that gives the student's grade: the latest or the highest.
+
+    If the highest counts and an attempt is still ungraded (its total is None), return that attempt, because
+    it might turn out to be the highest.
+    """
     if settings.counted_attempt == "latest":
         return len(totals) - 1
     return max(range(len(totals)), key=lambda index: (totals[index] is None, totals[index] or 0, index))

@@ -58,7 +58,7 @@ class CodeTest(Record):
 
     @property
     def source(self) -> str:
-        """The text to search, whatever the encoding."""
+        """The content as text, for searching. A file that is not UTF-8 is decoded as Latin-1."""
         return self.text or self.data.decode("latin-1")
 
     @property
@@ -67,11 +67,12 @@ class CodeTest(Record):
 
 
 class ModelLimits(Record):
-    """The limits of one test that the model solution calls for.
+    """The resource limits for each test, derived from what the teacher's model solution needs.
 
     Attributes:
-        time_s: Nominal seconds of a desktop Python. They are counted in instructions.
-        is_large: Whether it needs the higher limits on memory, output and files.
+        time_s: Roughly the seconds that a desktop Python would take. The sandbox enforces the limit by
+            counting instructions, not with a clock.
+        is_large: Whether the model solution needs the higher limits on memory, output and files.
     """
 
     time_s: Annotated[int, Meta(ge=1, le=MAX_TIME_LIMIT_S)] = 1
@@ -79,7 +80,11 @@ class ModelLimits(Record):
 
 
 class CodeTestSuite(Record):
-    """An assignment's tests. Input/output cases run `script`. The higher of the two time limits applies."""
+    """The tests of a programming assignment, with their settings.
+
+    Input/output cases run the student's file named `script`. The time limit of each test is the higher of
+    `time_limit_s` and `model_limits.time_s`.
+    """
 
     cases: Annotated[tuple[CodeTest, ...], Meta(max_length=MAX_TESTS)] = ()
     script: str = "main.py"

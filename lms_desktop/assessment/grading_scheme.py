@@ -36,7 +36,7 @@ class GradeCategory(Record):
 
 
 class GradeItemRule(Record):
-    """How one grade item counts.
+    """How one grade item, such as an assignment, counts towards the course total.
 
     Attributes:
         item: An assignment's stable ID, or the slot of a manual column or quiz draft.
@@ -52,7 +52,7 @@ class GradeItemRule(Record):
 
 
 class TermWeight(Record):
-    """The relative weight of a term's total in the year's."""
+    """The relative weight of one term's total in the total for the year."""
 
     term: Number
     weight: Percent
@@ -66,13 +66,13 @@ class Holiday(Record):
 
 
 class LatePolicy(Record):
-    """A deduction for each day or part of a day, up to `limit`. Both are shares of the points possible.
+    """The deduction for late work: `per_day` for each day or part of a day, up to `limit`.
 
-    `school.lateness` counts the days.
+    Both are percentages of the points possible, in hundredths. `school.lateness` counts the days.
 
     Attributes:
-        zone: The IANA time zone whose clock days follow. It is kept here, so that changing the school's zone
-            changes no total. Without one, a day is 24 hours and none is skipped.
+        zone: The IANA time zone in which days are counted. It is stored in the policy so that changing the
+            school's zone changes no total. If it is empty, a day is 24 hours and no day is skipped.
         excuses_granted_time: Extra time, added or refunded minutes and reopening do not make a quiz late.
     """
 
@@ -90,7 +90,7 @@ class LatePolicy(Record):
         return is_holiday or day.weekday() in self.skipped_weekdays
 
     def counting_like(self, other: "LatePolicy") -> "LatePolicy":
-        """Return this policy with the clock of `other` and its rule for granted time."""
+        """Return a copy of this policy with the `zone` and `excuses_granted_time` of `other`."""
         return replace(self, zone=other.zone, excuses_granted_time=other.excuses_granted_time)
 
     def penalty(self, points: int, possible: int, days_late: int) -> int:
@@ -132,7 +132,11 @@ class GradingScheme(Record):
             raise ValueError("a rule refers to a category that does not exist")
 
     def rule_for(self, item: int, source: int = 0) -> GradeItemRule:
-        """Return an item's rule, or else that of the item `source` that it stems from, or the default."""
+        """Return the rule for a grade item.
+
+        An item without its own rule inherits the rule of `source`, the item from which it was made. If
+        neither has a rule, the default applies.
+        """
         rules = (rule for number in (item, source) for rule in self.rules if rule.item == number)
         return replace(next(rules, GradeItemRule(item)), item=item)
 

@@ -11,7 +11,7 @@ from lms_desktop.assessment.prompts import AnswerField
 from lms_desktop.assessment.types.base import FULL_CREDIT
 
 MIN_STUDENTS: Final = 5
-"""With fewer, no discrimination is reported."""
+"""A question's discrimination is reported only if at least this many students have a score for it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class ItemStatistics:
         )
 
     def answer_counts(self, position: int) -> Counter[tuple[str, bool]]:
-        """Count each (text, whether it is fully correct) that was typed into a field."""
+        """Count the answers typed into the field at `position`, keyed by (text, is fully correct)."""
         counts: Counter[tuple[str, bool]] = Counter()
         for scored in self.responses:
             review = scored.result.review
@@ -49,7 +49,8 @@ class ItemStatistics:
 def analyse_items(attempts: Sequence[Sequence[ScoredResponse]]) -> dict[int, ItemStatistics]:
     """Return statistics by `ItemPrompt.item`, given one attempt per student.
 
-    Withdrawn and partly graded questions are left out of the score on the other questions.
+    Discrimination compares a question's score with each student's total on the other questions. That total
+    leaves out questions that were withdrawn or are not yet graded for everyone.
     """
     left_out = {
         scored.prompt.item

@@ -70,7 +70,7 @@ class ItemReview(Record):
         points: Hundredths earned, or None likewise. Negative if a wrong answer has a penalty.
         parts: The credit of each field, if there are several.
         solution: The `Response.values` of a best answer.
-        images: Those that `feedback` shows.
+        images: The images that `feedback` refers to.
     """
 
     item: Count
@@ -90,11 +90,11 @@ class PracticeHint(Record):
     body: AnyBody | None = None
 
     def as_item(self, images: tuple[ItemImage, ...]) -> "QuizItem":
-        """Return it as a question of its own, given the images of the question that it belongs to."""
+        """Return the hint as a standalone question. `images` are the images of its parent question."""
         return QuizItem(self.text, self.body or TextOnly(), images=images)
 
     def validate(self) -> None:
-        """Raise `InvalidItemError` unless it can be shown and, if it is a sub-question, marked."""
+        """Raise `InvalidItemError` if the hint has no text, or is a sub-question that cannot be scored."""
         if not self.text.strip():
             raise InvalidItemError(_("The hint has no text"))
         if self.body is None:
@@ -175,14 +175,17 @@ class QuizItem(Record):
                 raise InvalidItemError(error.message, location=location, hint=error.hint) from error
 
     def without_hints(self) -> "QuizItem":
-        """Return it without its hints and the images that only they show."""
+        """Return a copy of the question without its hints and the images that only the hints use."""
         if not self.hints:
             return self
         item = replace(self, hints=(), images=())
         return replace(item, images=used_images(self.images, [json.encode(item).decode()]))
 
     def with_attribution_in_text(self) -> "QuizItem":
-        """Return it for a format that has no field for the attribution, which licences require to stay."""
+        """Return a copy of the question with the attribution appended to its text.
+
+        This is for formats that have no attribution field, because licences require the credit to be kept.
+        """
         if not self.attribution:
             return self
         return replace(self, text=f"{self.text}\n\n{self.attribution}", attribution="")
@@ -212,7 +215,10 @@ class QuizItem(Record):
         )
 
     def review_unknown(self, response: Response) -> ItemReview:
-        """Return the review of a response that holds only part of the answer: no score, general feedback."""
+        """Review a response on paper that could not be read completely.
+
+        The review has no score, and only the feedback that is shown for every response.
+        """
         return replace(
             self.review(response, 0),
             credit=None,

@@ -74,9 +74,10 @@ def keyboard_spelling(text: str) -> str:
 
 
 def loose_spelling(text: str) -> str:
-    """Like `keyboard_spelling`, but also equate what only a reader can tell apart.
+    """Like `keyboard_spelling`, but also flatten superscripts and treat dots as multiplication signs.
 
-    `Ca2+` means `Ca²⁺`, but `x-1` does not mean `x⁻¹`. `2·3` is `2×3`, but not for vectors.
+    A match in this spelling needs a person's judgement. `Ca2+` means `Ca²⁺`, but `x-1` does not mean `x⁻¹`.
+    `2·3` is `2×3`, but the two signs differ for vectors.
     """
     lowered = ""
     for tag, characters in groupby(text, _compatibility_tag):

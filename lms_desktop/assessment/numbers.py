@@ -1,7 +1,8 @@
 """Reads typed numbers exactly: `1,5`, `1 500`, `3/2`, `1 1/2`, `1½`, `3e8`, `3x10^8` and `g = 9.81 m/s²`.
 
-Both a point and a comma can be the decimal separator. The locale decides only what the form cannot, such as
-`25.000`. Answer keys are stored with a decimal point, so they mean the same in every course.
+Both a point and a comma can be the decimal separator. The locale is consulted only for an ambiguous number
+such as `25.000`, which is either 25 or 25 thousand. Answer keys are stored with a decimal point, so they mean
+the same in every course.
 """
 
 import re
@@ -22,7 +23,10 @@ _LETTERS: Final = "A-Za-zÀ-ÖØ-öø-ωЀ-џ\u0621-\u064a\u0900-\u0963"  # Lati
 LEADING_NAME: Final = re.compile(
     rf"\A(?![{_LETTERS}]{{2}}[\w']*\()(?P<name>[{_LETTERS}][{_LETTERS}0-9₀-₉_']*)?(?:\(\w+\))? ?[=≈] ?"
 )
-"""The start of `v = 1.5` or `f(x) = 2x`. A function's name is one letter, because `ln(y) = 2` is unsolved."""
+"""Matches the `v =` or `f(x) =` that a student may write before an answer.
+
+A function's name must be one letter, because `ln(y) = 2` is an unsolved equation, not the answer 2.
+"""
 _SIGNS: Final = str.maketrans("−–⁄’⋅", "--/'·")
 _DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
 _ARABIC_SIGNS: Final = str.maketrans(
@@ -31,15 +35,24 @@ _ARABIC_SIGNS: Final = str.maketrans(
 _ARABIC_GROUPS: Final = re.compile(
     r"(?<![\d.,\u066b])\d{1,3}(?:(?:\u066c\d{3})+(?!\d)|(?:[.,\u060c]\d{3})+(?=\u066b))"
 )
-"""Thousands in any locale: they have the Arabic thousands separator, or precede the Arabic decimal one."""
+"""Matches digit groups that are thousands in every locale.
+
+They either use the Arabic thousands separator or are followed by the Arabic decimal separator.
+"""
 _APOSTROPHE: Final = re.compile(r"(?<=\d)['’](?=\d{3})")
-"""It separates thousands in Switzerland, but decimals in Spain and millions in Colombia and Mexico."""
+"""Matches an apostrophe between digits, whose meaning depends on the locale.
+
+It separates thousands in Switzerland, but decimals in Spain and millions in Colombia and Mexico.
+"""
 _AMBIGUOUS: Final = re.compile(r"[1-9]\d{0,2}(?P<separator>[.,])\d{3}")
 _COMMA_GROUPS: Final = re.compile(r"([1-9]\d{0,2}(,\d{3})+|[1-9]\d?(,\d\d)+,\d{3})(\.\d*)?")
-"""Thousands, or India's lakhs and crores."""
+"""Matches digits grouped by commas, in thousands (1,234,567) or in the Indian way (12,34,567)."""
 _POINT_GROUPS: Final = re.compile(r"[1-9]\d{0,2}(\.\d{3})+(,\d*)?")
 _PREFIXED: Final = re.compile(r"(?P<sign>-?)(?P<prefix>[$€£¥]|[^-+\d ,]+) ?(?P<number>[-+]? ?[.,]?\d.*)")
-"""A point ends an abbreviation, as in `S/.12` and `Rs.12`. After the listed signs it starts the decimals."""
+"""Matches a number that follows a currency sign or another prefix.
+
+In `S/.12` and `Rs.12` the point belongs to the prefix. After $, €, £ or ¥ it is a decimal point.
+"""
 _POWER: Final = r"10 ?(?:\^|\*\*) ?"
 _MANTISSA: Final = re.compile(
     rf"(?<![\d.,])(\d)[.,](?=\d{{3}} ?(?:[eE][-+−]?\d|[xX×*·⋅] ?(?:{_POWER}|10[⁰¹²³⁴-⁹⁻⁺])))"
@@ -80,9 +93,11 @@ def plain_digits(text: str, locale: Locale = NO_LOCALE) -> str:
 
 
 def normalise_numbers(text: str, locale: Locale) -> str:
-    """Return `plain_digits`, with the locale's decimal separator in scientific notation.
+    """Convert digits to ASCII, and resolve the separators that need special treatment before parsing.
 
-    An apostrophe that is not the locale's thousands separator becomes a prime, which is not part of a number.
+    The separator in scientific notation, as in `6.022e23`, becomes the locale's decimal separator. An
+    apostrophe that is not the locale's thousands separator becomes a prime (′), so it is not read as part of
+    the number.
     """
     if not text.isascii():
         text = _ARABIC_GROUPS.sub(lambda groups: re.sub(r"\D", "", groups[0]), fold_digits(text))
@@ -102,7 +117,10 @@ def ambiguous_separators(text: str) -> list[str]:
 
 
 def delocalise_numbers(text: str, locale: Locale) -> str:
-    """Rewrite the numbers that an author typed as an answer key stores them. Malformed ones stay as typed."""
+    """Convert the numbers that an author typed in `locale` to the form in which answer keys are stored.
+
+    That form has a decimal point and no thousands separators. Malformed numbers stay as they were typed.
+    """
 
     def rewrite(number: re.Match[str]) -> str:
         plain = _plain_decimal(number[0], locale)
@@ -131,7 +149,8 @@ def parse_quantity(text: str, locale: Locale = NO_LOCALE, units: Sequence[str] =
     Args:
         text: What was typed. Either a point or a comma may be the decimal separator.
         locale: "1,500" and "1.500" are 1500 if they have its thousands separator, and otherwise 1.5.
-        units: The accepted ones. In a course with a locale they may precede the number, as in "Rs. 12".
+        units: The units that the question accepts. In a course with a locale they may precede the number, as
+            in "Rs. 12".
     """
     text = normalise_numbers(text, locale)
     text = re.sub(VULGAR_FRACTION, lambda part: f" {unicodedata.normalize('NFKC', part[0])} ", text)
@@ -169,7 +188,11 @@ def _move_prefix(text: str, locale: Locale, units: Sequence[str]) -> str:
 
 
 def _count_figures(digits: str) -> range:
-    """Trailing zeros are significant if there is a decimal point. Otherwise they may or may not be."""
+    """Return the possible numbers of significant figures of a plain decimal.
+
+    Trailing zeros are significant if there is a decimal point. Otherwise they may or may not be, so 1500 has
+    2 to 4.
+    """
     significant = digits.replace(".", "").lstrip("0")
     fewest = significant if "." in digits else significant.rstrip("0")
     return range(len(fewest), len(significant) + 1)

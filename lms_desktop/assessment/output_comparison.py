@@ -17,13 +17,16 @@ _MAX_SEARCH_STEPS = 5_000_000
 
 
 class Comparison(Record):
-    """What may differ, besides trailing whitespace and a float's 16th significant digit.
+    """Settings for how far a program's output may differ from the expected output.
+
+    Trailing whitespace, and differences after a float's 15th significant digit, are always ignored.
 
     Attributes:
         ignore_spacing: Only whitespace that separates two words or numbers matters, and not its kind.
         contains: Other output may come before and after. Words and numbers match only as a whole.
         tolerance: The absolute difference allowed between numbers.
-        relative_tolerance: The same as a fraction. It does not apply between two integers.
+        relative_tolerance: The difference allowed as a fraction of the expected number. It does not apply
+            between two integers.
         review_differences: Several answers are right, so staff decide on output that does not match.
     """
 
@@ -92,7 +95,7 @@ def _is_printed_float(text: str) -> bool:
 
 
 def _sort_key(line: str) -> tuple[str, list[float], str, str]:
-    """Give a line the same place however it is spaced and its numbers are written."""
+    """Return a key that sorts an output line regardless of its spacing and the format of its numbers."""
     numbers = [float(f"{float(number):.12g}") for number in re.findall(_NUMBER, line)]
     return "".join(re.sub(_NUMBER, "0", line).split()), numbers, "".join(line.split()), line
 

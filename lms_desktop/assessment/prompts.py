@@ -19,7 +19,7 @@ MAX_RESPONSE_FILES: Final = 10
 
 PARTS: Final = Meta(max_length=MAX_PARTS)
 Markdown = Annotated[str, Meta(max_length=MAX_TEXT_LENGTH)]
-"""The dialect of `formats.markdown`, with HTML. Images are referenced by `ItemImage.name`."""
+"""The dialect of `text.markdown`, with HTML. Images are referenced by `ItemImage.name`."""
 Line = Annotated[str, Meta(max_length=1_000)]
 ItemPoints = Annotated[int, Meta(ge=0, le=MAX_ITEM_POINTS)]
 """Hundredths of a point."""
@@ -43,11 +43,11 @@ class AnswerField(Record):
         shuffle: Each attempt shows the options in its own order.
         has_unit: A unit may follow the number.
         order: Option IDs in the order of one attempt, or empty for the stored order.
-        variables: Those that an expression may use.
+        variables: The variables that an algebraic expression may use.
         form: How an expression must be written.
         is_percentage: "50%" is read as 50.
-        units: The accepted spellings, so that students can be warned of others. A quiz that was published
-            under rules version 1 does not list them.
+        units: The accepted spellings of the unit, so that a student who types another can be warned. Empty in
+            a quiz that was published under rules version 1.
         percent_is_hundredths: "50%" is read as 0.5.
         significant_figures: How many are asked for, or 0.
         simplified: An expression must be simplified.
@@ -85,7 +85,11 @@ class ItemPrompt(Record):
     attribution: Annotated[Markdown, Since(2)] = ""
 
     def as_asked(self) -> Self:
-        """Return it without the settings that say how units and percent signs are read."""
+        """Return a copy without the settings for reading units and percent signs.
+
+        Two prompts ask the same question if these copies are equal, so staff can correct those settings after
+        publishing.
+        """
         fields = tuple(
             replace(field, has_unit=False, units=(), is_percentage=False, percent_is_hundredths=False)
             for field in self.fields
@@ -109,7 +113,8 @@ class Response(Record):
         values: One per field: the typed text, or the chosen option IDs separated by commas.
         decimal_comma: The student's language writes 1.5 as "1,5", so "1,500" was shown to them as 1.5.
             It applies only without `locale`.
-        locale: The course's when the student answered. Numbers are scored as they were shown then.
+        locale: The course's locale when the student answered. It is stored so that numbers are scored as they
+            were explained to the student then.
     """
 
     item: Count
@@ -120,7 +125,7 @@ class Response(Record):
 
     @property
     def number_locale(self) -> Locale:
-        """The locale in which its numbers are read."""
+        """The locale in which the numbers of this response are read."""
         return DECIMAL_COMMA if self.decimal_comma and not self.locale else get_locale(self.locale)
 
     @property

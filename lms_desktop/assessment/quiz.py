@@ -20,10 +20,10 @@ from lms_desktop.i18n import _
 from lms_desktop.wire import Count, Record, encode
 
 MAX_QUESTIONS: Final = 200
-"""Per attempt."""
+"""The most questions in one attempt."""
 MAX_BANK_ITEMS: Final = 10_000
 MAX_QUIZ_BYTES: Final = 100_000_000
-"""Of an encoded `QuizKey` or `QuizContent`."""
+"""The largest size of an encoded `QuizKey` or `QuizContent`."""
 MAX_ATTEMPTS: Final = 100
 MAX_MINUTES: Final = 1_440
 
@@ -86,14 +86,17 @@ class RandomDraw(Record, tag="draw"):
 
 
 class QuizPlan(Record):
-    """What the author chose."""
+    """A quiz as its author defines it: fixed questions and random draws from the bank, and settings."""
 
     entries: Annotated[tuple[FixedQuestion | RandomDraw, ...], _SLOTS] = ()
     settings: QuizSettings = QuizSettings()
 
 
 class QuizSlot(Record):
-    """`count` of the questions at the indexes in `pool`, worth `points` each."""
+    """One entry of a built quiz: each attempt draws `count` of the question indexes in `pool`.
+
+    Each drawn question is worth `points` hundredths. A fixed question is a slot with a pool of one.
+    """
 
     pool: Annotated[tuple[Count, ...], _POOL]
     count: _DrawCount
@@ -150,7 +153,8 @@ class QuizKey(Record):
 
         Raises:
             InvalidItemError: The question is not valid.
-            InvalidQuizError: Its prompt changed. Students keep the published one, and are marked on it.
+            InvalidQuizError: The correction changes what students are asked. That is refused, because
+                students keep seeing the published prompt.
         """
         item.validate()
         if item.prompt().as_asked() != self.items[index].prompt().as_asked():
@@ -255,7 +259,12 @@ def build_quiz(plan: QuizPlan, bank: Mapping[int, QuizItem], secret: bytes) -> Q
 
 
 def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
-    """Check a plan and return one slot per entry, with bank IDs in its pool. Raises like `build_quiz`."""
+    """Validate a plan and return one slot per entry. The slots' pools hold question IDs in the bank.
+
+    Raises:
+        InvalidQuizError: The plan has no questions or too many, a fixed question is deleted or repeated, or a
+            random draw has too few questions to choose from.
+    """
     fixed = [entry.item for entry in plan.entries if isinstance(entry, FixedQuestion)]
     if len(bank.keys() & fixed) < len(fixed):
         raise InvalidQuizError(
@@ -291,7 +300,11 @@ def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
 
 
 def _draw(slots: Sequence[QuizSlot], seed: bytes) -> list[tuple[int, int]]:
-    """Return (index, points) pairs. `plan_slots` ensures that serving the smallest pool first succeeds."""
+    """Choose one attempt's questions without repeats, as (question index, points) pairs in slot order.
+
+    Pools may overlap, so the smallest is drawn from first. `plan_slots` has checked that this leaves enough
+    questions for every slot.
+    """
     positions: dict[int, int] = {}
     for position, slot in sorted(enumerate(slots), key=lambda entry: len(entry[1].pool)):
         unused = (index for index in slot.pool if index not in positions)
@@ -313,7 +326,7 @@ def _arrange(prompts: list[ItemPrompt], settings: QuizSettings, seed: bytes) -> 
 
 
 def shuffle_options(prompt: ItemPrompt, seed: bytes) -> ItemPrompt:
-    """Give each field that allows it an order of options. The same seed always gives the same order."""
+    """Return the prompt with a seeded random order of options in each field that allows shuffling."""
     seed = derive_seed(seed, "options", prompt.item)
     fields = (
         replace(field, order=shuffled(range(len(field.options)), seed)) if field.shuffle else field

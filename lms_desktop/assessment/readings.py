@@ -29,11 +29,14 @@ _SEPARATOR_NOTES: Final = {
     (".", False): N_("Here the point starts the decimals."),
     (",", False): N_("Here the comma starts the decimals."),
 }
-"""By the separator, and whether it is the locale's thousands separator."""
+"""Explanations of a separator, keyed by (separator, whether it is the locale's thousands separator)."""
 
 
 class Reading(NamedTuple):
-    """A localised description of an input. A blank input is not unreadable."""
+    """A message that tells a student how their input is understood, such as "Read as 1.5".
+
+    `is_unreadable` is set if the input cannot be scored automatically. It is never set for a blank input.
+    """
 
     text: str = ""
     is_unreadable: bool = False

@@ -17,10 +17,10 @@ from lms_desktop.wire import Record, Since, encode
 
 MAX_CRITERIA = 30
 MAX_ITEMS = 20
-"""Per criterion."""
+"""The most levels, deductions or additions in one criterion."""
 MAX_TEXT_LENGTH = 500
 MAX_RUBRIC_BYTES = 16_000
-"""Every grade embeds its rubric, and must leave room for feedback."""
+"""The largest encoded rubric. Every grade embeds its rubric, and must still have room for feedback."""
 MAX_ID = (1 << 32) - 1
 _SCORE_BYTES = 41 + 5 * MAX_ITEMS
 _SCALE_BYTES = 19
@@ -36,13 +36,13 @@ class CriterionKind(IntEnum):
     """How a criterion is scored."""
 
     LEVELS = 0
-    """Exactly one item applies."""
+    """The grader chooses exactly one level."""
     DEDUCTIONS = 1
-    """Any items apply, starting from full points."""
+    """The grader chooses any number of deductions from the full points."""
     ADDITIONS = 2
-    """Any items apply, starting from 0."""
+    """The grader chooses any number of additions, starting from 0."""
     POINTS = 3
-    """A number is entered."""
+    """The grader types the points."""
 
 
 class RubricItem(Record):
@@ -54,10 +54,11 @@ class RubricItem(Record):
 
 
 class Criterion(Record):
-    """One aspect of the work, worth at most ``points``. Its ID survives edits.
+    """One row of a rubric: an aspect of the work, worth at most ``points``. Its ID survives edits.
 
-    Deductions or additions out of 0 are a penalty or a bonus: they apply to the total. ``scale`` is the
-    product of the reweightings that kept its share; see `assessment.scaling`.
+    A criterion of deductions or additions whose ``points`` is 0 is a penalty or a bonus on the rubric's
+    total. ``scale`` accumulates the factors by which `keeping_share` has changed the maximum, so that points
+    typed earlier can be converted; see `assessment.scaling`.
     """
 
     id: RubricId
@@ -68,10 +69,11 @@ class Criterion(Record):
     scale: Annotated[PointScale, Since(2)] = UNSCALED
 
     def keeping_share(self, earlier: "Criterion") -> "Criterion":
-        """Return this edit of `earlier` so that a score stays the same share of the maximum.
+        """Adjust this edited version of `earlier` so that existing scores keep their percentage.
 
-        Typed points are rescaled, and so are deductions and additions that were not edited. A level is worth
-        what its author typed.
+        For example, if the maximum went from 10 to 20, a typed score of 7 becomes 14. Deductions and
+        additions are rescaled too, unless the author edited them. Levels keep the points that the author gave
+        them.
         """
         if self.kind is CriterionKind.LEVELS:
             return replace(self, scale=earlier.scale)
@@ -129,7 +131,10 @@ class RubricSelection(Record):
         return [item for item in criterion.items if item.id in self.items]
 
     def score(self, criterion: Criterion) -> int | None:
-        """Return the points, which only a penalty takes below 0, or None if it must be graded (again)."""
+        """Return the points that this selection earns, or None if the criterion still needs grading.
+
+        That includes a selection whose level has since been deleted. Only a penalty criterion scores below 0.
+        """
         chosen = [item.points for item in self.chosen_items(criterion)]
         if self.points is not None:
             return _clamp((criterion.scale / self.scale).apply(self.points), criterion.points)
@@ -152,7 +157,10 @@ def toggle_item(criterion: Criterion, selection: RubricSelection | None, item: i
 
 
 class CriterionScore(Record):
-    """A grader's selection, or None if they cleared it. ``clock`` is a version vector: (grader, edits)."""
+    """One grader's selection for one criterion. ``selection`` is None if the grader cleared it.
+
+    ``clock`` is a version vector of (grader, number of edits) pairs, which detects concurrent edits.
+    """
 
     criterion: RubricId
     grader: int
@@ -178,7 +186,7 @@ def merge_scores(scores: Iterable[CriterionScore]) -> Scores:
 
 
 def set_score(scores: Scores, criterion: int, grader: int, selection: RubricSelection | None) -> Scores:
-    """Return `scores` with a selection that supersedes all of those for the criterion."""
+    """Return `scores` with a grader's new selection, which supersedes the criterion's earlier ones."""
     clock = dict(sorted(entry for score in scores if score.criterion == criterion for entry in score.clock))
     clock[grader] = clock.get(grader, 0) + 1
     return merge_scores((*scores, CriterionScore(criterion, grader, selection, tuple(sorted(clock.items())))))
@@ -200,8 +208,8 @@ class RubricAssessment(Record):
     Attributes:
         adjustment: Points that a grader added to the total by hand. It survives rescoring.
         points: The adjusted total, or None while a criterion is ungraded.
-        attempts: For a quiz, the attempt that was totalled, then any that count instead if late deductions
-            make them better.
+        attempts: For a quiz, first the attempt that was totalled. It is followed by any other attempts that
+            could become the best one once late deductions are applied.
     """
 
     rubric: Rubric
@@ -238,7 +246,10 @@ class RubricAssessment(Record):
 
     @property
     def padding_size(self) -> int:
-        """An upper bound on the encoded size, in bytes, that does not depend on the items or points."""
+        """An upper bound on the encoded size, in bytes, that does not depend on the selections or points.
+
+        Padding to this size keeps the length of an encrypted grade from revealing the score.
+        """
         comments = sum(len(score.selection.comment.encode()) for score in self.scores if score.selection)
         scores = sum(
             _SCORE_BYTES + _SCALE_BYTES + _CLOCK_ENTRY_BYTES * len(score.clock) for score in self.scores
@@ -264,10 +275,10 @@ class RubricAssessment(Record):
 def rescore(
     before: RubricAssessment, points: int | None, rubric: Rubric, scores: Scores, maximum: int
 ) -> tuple[RubricAssessment, int | None]:
-    """Bring a grade up to date with a rubric and with further scores. Idempotent.
+    """Recompute a grade after its rubric was edited or further scores arrived. Idempotent.
 
-    Whether a rubric edit changes an assessment never depends on its selections, so the set of grades that are
-    saved again does not reveal who had the edited item.
+    Whether a rubric edit changes an assessment never depends on which items the grader selected. Otherwise an
+    observer could tell which students had the edited item by watching which grades are saved again.
 
     Args:
         points: The grade's points. A difference from `before.points` was entered by hand.

@@ -35,7 +35,10 @@ class PointScale(Record):
         return -(-points * self.denominator // self.numerator)
 
     def rescaled(self, old_maximum: int, new_maximum: int) -> "PointScale":
-        """Return the scale that keeps percentages. A maximum of 0 has none, so nothing changes."""
+        """Return this scale times `new_maximum / old_maximum`, so that grades keep their percentages.
+
+        If either maximum is 0 there is no percentage to keep, and the scale is unchanged.
+        """
         return self * PointScale(new_maximum, old_maximum) if old_maximum and new_maximum else self
 
 

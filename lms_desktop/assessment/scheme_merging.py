@@ -8,7 +8,7 @@ from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
 
 
 class SchemeSetting(NamedTuple):
-    """A field of `GradingScheme` or, unless `item` is 0, of that item's `GradeItemRule`."""
+    """Names one setting to merge: a field of `GradingScheme` if `item` is 0, or else of that item's rule."""
 
     name: str
     item: int = 0
@@ -50,7 +50,10 @@ def _list_items(*schemes: GradingScheme) -> list[int]:
 
 
 def _flatten(scheme: GradingScheme, items: list[int]) -> dict[SchemeSetting, Any]:
-    """Categories after the first are identified by name, because removing one shifts their indexes."""
+    """Return the value of each setting of the scheme, including the rules of `items`.
+
+    Categories after the first are identified by name, because removing a category shifts the indexes.
+    """
     values = {SchemeSetting(name): value for name, value in asdict(scheme).items() if name != "rules"}
     rules = {rule.item: rule for rule in scheme.rules}
     for item in items:

@@ -22,7 +22,7 @@ class TermTotal(NamedTuple):
     """One student's total in one term.
 
     Attributes:
-        members: The indexes of the term's entries among the year's, in the order of the contributions.
+        members: For each of `total.contributions`, the index of its entry in the whole year's entries.
         override: The percentage with which staff replaced the calculated one.
         unreadable: A grade that would count cannot be decrypted, so `total` must not be shown.
     """

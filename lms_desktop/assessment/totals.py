@@ -54,7 +54,7 @@ class CategoryTotal(NamedTuple):
 
     @property
     def percent(self) -> int | None:
-        """None if nothing counts yet."""
+        """The category's score in hundredths of a per cent, or None if no grade counts yet."""
         return to_percent(self.earned, self.possible)
 
 
@@ -138,7 +138,7 @@ def _add(parts: Sequence[Contribution], indexes: Iterable[int]) -> tuple[int, in
 
 
 def _best_drops(parts: Sequence[Contribution], pools: Sequence[_Pool]) -> set[int]:
-    """Return the indexes to drop that maximise the ratio of all the pools together."""
+    """Return the indexes of the grades to drop so that earned / possible over all `pools` is highest."""
     members = {index for pool in pools for index in pool.members}
     earned = 0
     possible = 1

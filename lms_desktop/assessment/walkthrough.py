@@ -1,4 +1,4 @@
-"""A student's way through the hints of one practice question."""
+"""Tracks a student's progress through the hints and sub-questions of one practice question."""
 
 from dataclasses import dataclass
 
@@ -52,7 +52,7 @@ class Walkthrough:
     Args:
         item: A question that has hints.
         seed: Shuffles the options of sub-questions. None keeps the author's order.
-        locale: The course's.
+        locale: The course's locale, in which typed numbers are read.
 
     Attributes:
         shown: The hints so far. Only the last one can be unfinished.
@@ -75,7 +75,10 @@ class Walkthrough:
 
     @property
     def can_continue(self) -> bool:
-        """Whether the next hint may be shown. It could give away an unfinished sub-question."""
+        """Whether there is a next hint and the current one is finished.
+
+        The next hint waits, because it could give away the answer to the current sub-question.
+        """
         return self.has_next and self.shown[-1].is_done
 
     def show_next(self) -> HintProgress:

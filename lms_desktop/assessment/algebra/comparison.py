@@ -28,7 +28,11 @@ _ABSOLUTE_ERROR: Final = Decimal("1e-75")
 
 
 def _coordinate(name: str, domain: Domain, index: int) -> Decimal:
-    """Every third point is positive throughout, so that roots of several variables are defined somewhere."""
+    """Return the pseudo-random value of the variable `name` at sample point number `index`.
+
+    At every third point all variables are positive, so that an expression with roots of several variables is
+    defined at some of the points.
+    """
     bits = int.from_bytes(derive_seed(b"", name, index)[:6])
     scale = _SCALES[index % len(_SCALES)]
     if domain == "whole":
@@ -45,12 +49,14 @@ def _are_close(first: Decimal, second: Decimal) -> bool:
 
 @lru_cache(maxsize=4_096)
 def matches(key: Expression, response: Expression, domains: Domains = ()) -> bool | None:
-    """Return whether `response` has the value of `key` wherever that has one, or None if that is unclear.
+    """Return whether `response` equals the answer `key` at every sample point where the key is defined.
 
-    Isolated points are not sampled, so `x²/x` matches `x`. `sqrt(x)²` does so only if x is positive.
+    Isolated points such as 0 are not sampled, so `x²/x` matches `x`. `sqrt(x)²` matches `x` only if x is
+    declared positive. The result is None if the test is inconclusive: too few points could be evaluated, or
+    the response takes an odd root of a negative number.
 
     Args:
-        domains: Any other variable is real.
+        domains: Pairs of a variable's name and its domain. A variable that is not listed is real.
     """
     names = key.variables | response.variables
     domain_of = dict(domains)
@@ -75,7 +81,10 @@ def matches(key: Expression, response: Expression, domains: Domains = ()) -> boo
 
 
 def _has_odd_root_of_negative(expression: Expression, point: Mapping[str, Decimal]) -> bool:
-    """Return whether it has a power such as (-8)^(2/3), which only some textbooks give a real value."""
+    """Return whether the expression takes an odd root of a negative number at `point`, as in (-8)^(2/3).
+
+    Textbooks disagree on whether such a power has a real value.
+    """
     if expression.kind == "power":
         base, exponent = (value_at(operand, point) for operand in expression.operands)
         if base is not None and base < 0 and exponent is not None and not expression.operands[1].variables:
@@ -91,7 +100,11 @@ def terms(expression: Expression) -> tuple[Expression, ...]:
 
 
 def factors(expression: Expression, *through: str) -> Iterator[Expression]:
-    """Yield the factors without their signs, also looking into nodes of the kinds in `through`."""
+    """Yield the factors of a product, without their minus signs.
+
+    Args:
+        through: Further kinds of node to unwrap. With "power", `x²` yields its base `x`.
+    """
     if expression.kind in ("product", "negative", *through):
         for operand in expression.operands[: 1 if expression.kind == "power" else None]:
             yield from factors(operand, *through)
@@ -113,13 +126,17 @@ def is_expanded(expression: Expression) -> bool:
 
 
 def is_whole(expression: Expression) -> bool:
-    """Return whether it is a constant with the value 0, 1, 2 or so on."""
+    """Return whether the expression is a constant whose value is a non-negative integer."""
     value = None if expression.variables else value_at(expression, {})
     return value is not None and value >= 0 and value == value.to_integral_value()
 
 
 def is_collected(expression: Expression, key: Expression) -> bool:
-    """Return whether it is expanded, has no more terms than `key`, and has none like `2·3x` or `x·x²`."""
+    """Return whether the expression is expanded and its like terms are collected.
+
+    It must have no more terms than the answer `key`, and no term that can still be combined, such as `2·3x`
+    or `x·x²`.
+    """
     for term in terms(expression):
         names = [factor.text for factor in factors(term, "power", "inverse") if factor.kind == "variable"]
         if len(set(names)) < len(names) or sum(factor.text[:1].isdecimal() for factor in factors(term)) > 1:
@@ -128,9 +145,10 @@ def is_collected(expression: Expression, key: Expression) -> bool:
 
 
 def is_factorised(expression: Expression, key: Expression) -> bool:
-    """Return whether an expression that is equivalent to `key` is factorised at least as far.
+    """Return whether the expression is factorised at least as far as the equivalent answer `key`.
 
-    Each sum among its factors must be one of the key's, up to its sign, or be linear without a common factor.
+    Each bracketed sum among the factors must either be a factor of the key, up to its sign, or be linear with
+    no common factor left to take out.
     """
     allowed = [factor for factor in factors(key, "power", "inverse") if factor.kind == "sum"]
     allowed += [Expression("negative", (factor,)) for factor in allowed]

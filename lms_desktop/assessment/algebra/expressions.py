@@ -1,4 +1,4 @@
-"""Expression trees, their values and their text."""
+"""The tree of a parsed algebraic expression, and functions that evaluate it and format it as text."""
 
 from collections.abc import Callable, Mapping
 from decimal import Context, Decimal, DivisionByZero, InvalidOperation, Overflow, Underflow, localcontext
@@ -19,7 +19,13 @@ _SUPERSCRIPTS: Final = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹"
 
 
 class Expression(NamedTuple):
-    """A node. `text` is a number, or a name. An "inverse" is a divisor, and occurs only in a product."""
+    """A node of an expression tree.
+
+    Attributes:
+        kind: An "inverse" is a divisor and occurs only in a product: `a/b` is the product of `a` and the
+            inverse of `b`.
+        text: The digits of a number, or the name of a constant, variable or function.
+    """
 
     kind: Literal["number", "variable", "sum", "negative", "product", "inverse", "power", "function"]
     operands: tuple["Expression", ...] = ()
@@ -32,7 +38,7 @@ class Expression(NamedTuple):
 
 
 def _sine(angle: Decimal) -> Decimal:
-    """Sum the Taylor series, which `decimal` does not provide."""
+    """Return the sine of an angle in radians by its Taylor series, because `decimal` has no sine."""
     if abs(angle) > _MAX_MAGNITUDE_LOST:
         raise Overflow
     total = term = angle = angle.remainder_near(2 * _PI)
@@ -66,7 +72,7 @@ def real_value(expression: Expression, point: Mapping[str, Decimal]) -> Decimal 
     """Return the real value, or None where it is undefined.
 
     Raises:
-        OverflowError: It is too large or too small to compute accurately.
+        OverflowError: The value is too large or too small to compute accurately.
     """
     try:
         with localcontext(ARITHMETIC):

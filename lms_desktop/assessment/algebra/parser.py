@@ -51,7 +51,8 @@ def parse_expression(text: str, variables: tuple[str, ...], locale: Locale = NO_
     """Read an expression, after an optional `y =`. Raises `UnreadableExpressionError`.
 
     Args:
-        variables: Case-sensitive names. They hide the constants `e` and `pi`, and the longest one matches.
+        variables: The case-sensitive names that may occur. A variable named `e` or `pi` replaces that
+            constant. Where several names fit the text, the longest is taken.
         locale: See `parse_quantity`.
     """
     if len(text) > MAX_ANSWER_LENGTH:

@@ -1,8 +1,8 @@
-"""Whether an expression is simplified as far as an equivalent answer key.
+"""Decides whether an expression is simplified as far as an equivalent answer key.
 
-"Simplified" has no general definition, so the key sets the standard. A response fails if it leaves a kind of
-step undone that the key does not, and passes if it is then no longer than the key and has no other
-functions. Staff judge the rest.
+"Simplified" has no general definition, so the key sets the standard. A response fails if it still allows a
+kind of step, such as collecting terms or cancelling, that the key does not allow. Otherwise it passes if it
+is no longer than the key and uses only the key's functions. Doubtful cases are left to staff.
 """
 
 from collections.abc import Iterator, Sequence
@@ -17,7 +17,7 @@ _MAX_ROOT_FACTOR: Final = 1_000
 
 
 class _Reduction(Enum):
-    """Something that is left to do."""
+    """A kind of simplification step that an expression still allows."""
 
     COLLECT_TERMS = auto()
     COMBINE_FACTORS = auto()
@@ -30,7 +30,7 @@ class _Reduction(Enum):
 
 
 def is_simplified(expression: Expression, key: Expression) -> bool | None:
-    """Return whether it is as simple as `key`, or None if it has no evident step left but may not be."""
+    """Return whether the expression is as simple as the answer `key`, or None if staff must judge."""
     if _steps(expression) - _steps(key):
         return False
     if _length(expression) <= _length(key):
@@ -54,12 +54,15 @@ def _length(expression: Expression) -> int:
 
 
 def _functions(expression: Expression) -> set[str]:
-    """Return the names of its functions, except those that are only another way to write a power."""
+    """Return the names of the functions used, except `sqrt` and `exp`, which are ways to write a power."""
     return {node.text for node in _nodes(expression) if node.kind == "function"} - {"sqrt", "exp"}
 
 
 def _removable_kinds(expression: Expression) -> set[str]:
-    """Return which of "function" and "inverse" it applies to variables. A simpler form may have neither."""
+    """Return which of the node kinds "function" and "inverse" (division) are applied to variables.
+
+    A longer response that has such a kind where the answer key has none is not simplified.
+    """
     return {
         node.kind for node in _nodes(expression) if node.kind in ("function", "inverse") and node.variables
     }

@@ -1,4 +1,7 @@
-"""Where everything was printed. It is stored, because fonts and Qt may change before the pages are scanned.
+"""The positions of the QR codes, bubbles and answer spaces on each printed page of a paper test.
+
+The layout is stored instead of being recomputed, because fonts and Qt may change before the pages are
+scanned.
 
 Lengths are tenths of a PDF point from the top left of the page, as for annotations. Copies, pages and
 questions are numbered from 1, as they are printed.
@@ -14,13 +17,13 @@ from lms_desktop.wire import Count, Record
 
 MAX_COPIES: Final = 999
 MAX_PAGES: Final = 99
-"""Per copy."""
+"""The most pages in one student's copy of a test."""
 RUN_ID_LENGTH: Final = 10
 DEFAULT_LONG_SIDE_PT: Final = 842.0
-"""The longer side of A4, which a scan that is not straightened is taken to have."""
+"""The longer side of A4 in points. It is assumed for a scan that is not aligned with a printed layout."""
 
 RunId = Annotated[str, Meta(pattern=f"^[0-9A-Z]{{{RUN_ID_LENGTH}}}$")]
-"""Random, so that it says nothing about the school, the test or the student."""
+"""The ID of a print run. It is random, so it reveals nothing about the school, the test or the student."""
 
 _CODE: Final = re.compile(rf"([0-9A-Z]{{{RUN_ID_LENGTH}}})([0-9]{{3}})([0-9]{{2}})([0-3])")
 
@@ -42,7 +45,10 @@ class PageCode(Record):
     page: Annotated[int, Meta(ge=1, le=MAX_PAGES)]
 
     def text(self, corner: int) -> str:
-        """Return what the QR code at an index of `PrintedPage.corners` holds. It fits version 1, level M."""
+        """Return the text of this page's QR code in one corner, an index into `PrintedPage.corners`.
+
+        The text fits the smallest QR code (version 1) at error correction level M.
+        """
         return f"{self.run}{self.copy:03}{self.page:02}{corner}"
 
     @classmethod
@@ -55,16 +61,16 @@ class PageCode(Record):
 
 
 class BubbleGroup(Record):
-    """The bubbles of one `AnswerField`.
+    """The printed bubbles, one per option, that a student fills in to answer one `AnswerField`.
 
     Attributes:
-        question: Its printed number.
+        question: The question's printed number.
         item: `ItemPrompt.item`.
         field: An index into `ItemPrompt.fields`.
         is_single: At most one bubble may be marked.
         options: The option ID of each bubble, in printed order.
         centres: The centre of each bubble, in the same order.
-        crop: What a person needs to see to decide which are marked.
+        crop: The part of the page that is shown to a person who must decide which bubbles are marked.
     """
 
     question: Count
@@ -86,7 +92,7 @@ class WrittenArea(Record):
 
 
 class PrintedPage(Record):
-    """One page that students return.
+    """The layout of one printed page that students hand in.
 
     Attributes:
         corners: The QR codes without their quiet zones: top left, top right, bottom left and bottom right.
@@ -100,15 +106,16 @@ class PrintedPage(Record):
 
     @property
     def has_answer_spaces(self) -> bool:
-        """Whether it has bubbles or a written area, unlike the extra room of a double-sided copy."""
+        """Whether the page has bubbles or a written area. The filler page of a double-sided copy has none."""
         return bool(self.bubbles or self.written)
 
 
 class PrintedCopy(Record):
-    """One student's copy, or a spare. Page ``n`` is ``pages[n - 1]``.
+    """The layout of one student's printed test, or of a spare one. Page ``n`` is ``pages[n - 1]``.
 
     Attributes:
-        seed: For `QuizContent.draw`. It is empty if the teacher's own PDF was printed.
+        seed: The seed from which `QuizContent.draw` chose this copy's questions. It is empty if the teacher's
+            own PDF was printed.
     """
 
     pages: Annotated[tuple[PrintedPage, ...], Meta(max_length=MAX_PAGES)]

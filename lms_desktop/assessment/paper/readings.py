@@ -7,7 +7,7 @@ from lms_desktop.wire import Count, Record
 
 
 class BubbleReading(Record):
-    """The marks in one `BubbleGroup`.
+    """Which bubbles of one `BubbleGroup` appear filled in on a scan.
 
     Attributes:
         marked: 0-based positions in printed order, ascending.
@@ -23,12 +23,12 @@ class PageProblem(IntEnum):
 
     NONE = 0
     NO_CODE = 1
-    """It has no readable corner code, like every page of a test that the app did not print."""
+    """The page has no readable corner code, like every page of a test that the app did not print."""
     BLANK = 2
     SEVERAL_PAGES = 3
-    """It shows the codes of more than one page."""
+    """The scan shows the corner codes of more than one page."""
     OTHER_TEST = 4
-    """Its codes belong to none of this test's print runs."""
+    """The page's corner codes belong to none of this test's print runs."""
     UNREADABLE = 5
     """The file has this page, but it could not be decoded. There is no image."""
 

@@ -1,4 +1,4 @@
-"""From a script's pages to ordinary `Response`s.
+"""Converts a script, one student's scanned pages of a paper test, to ordinary quiz `Response`s.
 
 Nothing is guessed. A field has a value only if its bubbles were read clearly or a person decided them. Any
 other field is empty in the `Response`, and its `AnswerState` says why, so that it is never scored as blank.
@@ -24,11 +24,11 @@ PageIds = Annotated[tuple[Number, ...], Meta(max_length=1_000)]
 
 
 class OtherQuestionsError(Exception):
-    """A page was not printed from the questions that it is read with."""
+    """A scanned page was printed from different questions than the ones supplied for reading it."""
 
 
 class AnswerPage(Protocol):
-    """A scanned page of a script. A rescan has another `id`."""
+    """One scanned page of a student's paper test. Scanning the same sheet again gives a new `id`."""
 
     @property
     def id(self) -> int: ...
@@ -44,14 +44,14 @@ class AnswerState(IntEnum):
     """What is known about one field of a question."""
 
     READ = 0
-    """Its bubbles were read clearly. It may be blank."""
+    """The field's bubbles were read clearly. The student may have marked none."""
     DECIDED = 1
     """A person said which bubbles are marked."""
     UNCLEAR = 2
     """A person has yet to say which bubbles are marked."""
     HANDWRITTEN = 3
     MISSING = 4
-    """The script does not have its page."""
+    """The page with this field is not among the student's scanned pages."""
 
     @property
     def is_known(self) -> bool:
@@ -77,7 +77,9 @@ class AnswerOrigin(Record):
 
 
 class BubbleDecision(Record):
-    """Which bubbles of a field a person saw marked. It applies only to the same bubbles on the same scans.
+    """A person's decision on which bubbles of a field the student marked.
+
+    The decision applies only while the field has the same options and is on the same scans (`pages`).
 
     Attributes:
         options: `BubbleGroup.options`.
@@ -92,7 +94,10 @@ class BubbleDecision(Record):
 
 
 class PageRegion(NamedTuple):
-    """Part of a page, as it was printed. It is only approximate on a scan that is not straightened."""
+    """A rectangle in printed coordinates, on the scan whose ID is `page`.
+
+    The position is only approximate if the scan could not be aligned with the printed layout.
+    """
 
     page: int
     box: Box
@@ -122,7 +127,7 @@ class BubbleField:
 
 @dataclass(frozen=True, slots=True)
 class PaperAnswer:
-    """One question of a script.
+    """A student's answer to one question of a paper test, and where it is on the scans.
 
     Attributes:
         number: As printed. Text-only items are not counted.
@@ -139,7 +144,7 @@ class PaperAnswer:
 
     @property
     def regions(self) -> tuple[PageRegion, ...]:
-        """Everything that a grader needs to see, without repeats."""
+        """The parts of the scanned pages that show this answer, without duplicates."""
         marked = (region for field in self.bubbles for region in field.regions)
         return tuple(dict.fromkeys((*marked, *self.written)))
 
@@ -156,9 +161,10 @@ def read_answers(
     """Return one answer for each prompt, in printed order.
 
     Args:
-        prompts: `QuizContent.draw` of the script's seed.
-        decisions: At most one per field. One that was made on another scan never counts, but if the new scan
-            is read differently, a person is asked again.
+        prompts: The questions that were printed for this student, as drawn by `QuizContent.draw`.
+        decisions: People's decisions about bubbles, at most one per field. A decision about an earlier scan
+            is not applied. If the new scan disagrees with it, the field becomes unclear, so that a person
+            decides again.
 
     Raises:
         OtherQuestionsError: A page has a question, a field or options that `prompts` lack.
@@ -183,7 +189,11 @@ def read_answers(
 def _printed_order(
     prompts: Sequence[ItemPrompt], pages: Sequence[AnswerPage]
 ) -> list[tuple[int, ItemPrompt]]:
-    """Number the prompts. The pages take precedence, because shuffling can be switched after printing."""
+    """Return (printed number, prompt) pairs in printed order.
+
+    The numbers in the pages' layouts override the order of `prompts`, because shuffling can be switched on or
+    off after printing.
+    """
     printed = {
         part.item: part.question
         for page in pages
@@ -212,7 +222,11 @@ def _check_questions(prompts: Sequence[ItemPrompt], pages: Sequence[AnswerPage])
 
 
 def _scanned_groups(page: AnswerPage) -> list[_ScannedGroup]:
-    """A page that was identified by hand has a layout, but nothing was read from it."""
+    """Pair each bubble group of a page with its reading.
+
+    The readings are None for a page that was identified by hand: it has a layout, but its bubbles were never
+    read.
+    """
     groups = page.printed.bubbles if page.printed else ()
     readings = page.reading.bubbles
     is_read = page.reading.code is not None and len(readings) == len(groups)

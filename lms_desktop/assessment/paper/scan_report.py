@@ -71,7 +71,7 @@ class ScanReport(msgspec.Struct):
 
 
 def report_scans(scans: Sequence[SourcePage], layout: PrintLayout) -> ScanReport:
-    """Account for every scan and every printed page."""
+    """Build a report of each scan's status, the printed pages that have no scan, and the answers read."""
     report = ScanReport([_report_page(scan) for scan in scans], [], [])
     copies = sort_scans([scan.reading.code for scan in scans], [layout]).copies
     for number, printed_copy in enumerate(layout.copies, 1):
@@ -102,7 +102,10 @@ def _report_page(scan: SourcePage) -> ReportedPage:
 
 
 def _read_bubbles(copy: int, page: PrintedPage, readings: Sequence[PageReading]) -> Iterator[ReportedAnswer]:
-    """Use the last scan. If an earlier one clearly shows another answer, a person must choose."""
+    """Yield a page's bubble answers from its last scan.
+
+    An answer needs review if an earlier scan of the same page clearly shows different marks.
+    """
     for group, *earlier, last in zip(page.bubbles, *(reading.bubbles for reading in readings), strict=True):
         is_disputed = any(not other.needs_review and other.marked != last.marked for other in earlier)
         marked = [position + 1 for position in last.marked]

@@ -19,7 +19,7 @@ class CopyId(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class SortedCopy:
-    """The scans of one copy. Scans are indexes into the list that was sorted.
+    """The scans of one printed copy, as indexes into the list that was passed to `sort_scans`.
 
     Attributes:
         scans: For each printed page in order, its scans, oldest first. The last one replaces the others.
@@ -29,7 +29,7 @@ class SortedCopy:
 
     @property
     def page_count(self) -> int:
-        """How many of its pages have a scan."""
+        """The number of this copy's pages that have at least one scan."""
         return sum(map(bool, self.scans))
 
     @property
@@ -57,7 +57,7 @@ class SortedScans:
 
 
 def sort_scans(codes: Sequence[PageCode | None], layouts: Sequence[PrintLayout]) -> SortedScans:
-    """Sort scans, given the code of each in the order that they were imported."""
+    """Group scans by printed copy and page. `codes` has each scan's corner code, in import order."""
     runs = {layout.run: layout for layout in layouts}
     scans: dict[CopyId, list[list[int]]] = {}
     unknown = []

@@ -1,4 +1,8 @@
-"""Type an expression. The first equivalent answer counts, if the response has the required form."""
+"""The algebraic question type, in which the student types an expression.
+
+The response earns the credit of the first accepted answer that is equivalent to it, provided that it has the
+required form.
+"""
 
 import re
 from fractions import Fraction
@@ -38,7 +42,7 @@ _VARIABLE: Final = re.compile(rf"[{_LETTERS}][{_LETTERS}0-9₀-₉_]{{0,19}}")
 
 
 class Algebraic(ItemBody, tag="algebraic"):
-    """Students see `variables`, `form` and `simplified`.
+    """A question that is answered with an expression. Students see `variables`, `form` and `simplified`.
 
     Attributes:
         variables: Separated by commas or spaces.

@@ -80,11 +80,14 @@ class ItemBody(Record):
         """Raise `InvalidItemError` unless this makes a usable question together with `text`."""
 
     def scrambled(self, seed: bytes) -> Self:
-        """Forget the author's order of whatever is shuffled: authors often put the correct option first."""
+        """Return a copy whose shufflable options are stored in a random order.
+
+        Students' computers receive the stored order, and authors often put the correct option first.
+        """
         return self
 
     def ordered_like(self, original: "ItemBody") -> Self:
-        """Undo `scrambled`, as far as `original` has the same options."""
+        """Undo `scrambled`: return a copy with the options in the order of `original`, and new ones last."""
         return self
 
     def evaluate(self, response: Response) -> Evaluation:
@@ -100,7 +103,7 @@ class ItemBody(Record):
         return Response(0, self.solution()).chosen(len(self.fields()[field].options), field)
 
     def accepted_answers(self) -> tuple[str, ...]:
-        """Describe for graders what earns credit in each field. It equals `solution` if that says it all."""
+        """Return a description for graders of what earns credit in each field. The default is `solution`."""
         return self.solution()
 
 

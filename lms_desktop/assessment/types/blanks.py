@@ -39,7 +39,10 @@ class Blank(Record):
 
 
 class FillInBlanks(ItemBody, tag="blanks"):
-    """A blank with negative credit reduces the others, but the total is at least zero."""
+    """A cloze question, whose score is the weighted mean of its blanks.
+
+    A blank with negative credit lowers the score, but never below zero.
+    """
 
     LABEL = N_("Fill in the blanks")
 

@@ -10,7 +10,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.wire import Record
 
 NO_CATEGORY: Final = N_("None of these")
-"""The last option, if there are distractors. It is translated when it is shown."""
+"""The extra option for items that belong in no category. It is translated when it is shown."""
 
 
 class Category(Record):
@@ -19,7 +19,10 @@ class Category(Record):
 
 
 class Categorisation(ItemBody, tag="categorisation"):
-    """Items earn equal shares. They are listed in sorted order, because the author's order is the key.
+    """A question in which students assign items to categories. Each item earns an equal share.
+
+    Items are shown in sorted order, because the author's order, category by category, would reveal the
+    answer.
 
     Attributes:
         distractors: Items that belong in no category.

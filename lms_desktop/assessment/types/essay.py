@@ -1,4 +1,4 @@
-"""Write a longer text, which staff grade."""
+"""The essay question type: the student writes a longer text, which staff grade."""
 
 from lms_desktop.assessment.prompts import (
     Markdown,

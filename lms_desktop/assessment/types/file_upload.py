@@ -1,4 +1,4 @@
-"""Upload files, which staff grade."""
+"""The file upload question type: the student uploads files, which staff grade."""
 
 from lms_desktop.assessment.prompts import (
     Markdown,

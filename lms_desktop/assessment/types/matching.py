@@ -1,4 +1,4 @@
-"""Match each prompt with an answer. Pairs earn equal shares."""
+"""The matching question type: the student pairs prompts with answers. Each pair earns an equal share."""
 
 from fractions import Fraction
 from typing import Annotated, Self
@@ -28,7 +28,10 @@ class MatchingPair(Record):
 
 
 class Matching(ItemBody, tag="matching"):
-    """Answers and distractors are offered once each and sorted, so their order says nothing about the key."""
+    """A matching question. Every prompt offers the same list of answers and distractors.
+
+    The list is sorted and has no duplicates, so its order reveals nothing about the correct pairs.
+    """
 
     LABEL = N_("Matching")
 

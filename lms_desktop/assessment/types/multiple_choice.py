@@ -1,4 +1,7 @@
-"""Choose any number of options. Their credits are added and clamped to between 0 and 100%."""
+"""The multiple-choice question type, in which the student chooses any number of options.
+
+The credits of the chosen options are added, and the sum is clamped to between 0 and 100%.
+"""
 
 from fractions import Fraction
 from typing import Final

@@ -1,4 +1,7 @@
-"""Type a number, possibly with a unit. The first answer in range counts."""
+"""The numeric question type, in which the student types a number, possibly with a unit.
+
+The response earns the credit of the first accepted answer whose range contains it.
+"""
 
 from fractions import Fraction
 from functools import lru_cache
@@ -103,7 +106,7 @@ class NumericAnswer(Record):
         Args:
             number: As typed.
             figures: A number of significant figures, or None not to round.
-            multiplier: That of the typed unit.
+            multiplier: The `NumericUnit.multiplier` of the unit that the student typed.
         """
         if self.value == ANY_NUMBER:
             return True
@@ -119,7 +122,7 @@ class NumericAnswer(Record):
         return not (self.excludes_lower if number < value else self.excludes_upper)
 
     def as_range(self, figures: int | None = None) -> Self:
-        """Return it with an absolute tolerance that is wide enough for rounding to `figures`."""
+        """Return a copy with an absolute tolerance, widened to cover rounding to significant `figures`."""
         if self.value == ANY_NUMBER:
             return replace(self, is_relative=False)
         value = exact_number(self.value)
@@ -137,15 +140,19 @@ class NumericUnit(Record):
 
 
 class Numeric(ItemBody, tag="numeric"):
-    """A response needs review if it is not a number, or if text follows it that no setting accepts.
+    """A question that is answered with a number.
+
+    Staff must review a response that is not a number, or whose number is followed by anything but an accepted
+    unit or percent sign.
 
     Attributes:
         units: Empty if the answer has no unit.
-        unit_penalty: For leaving out the unit. The unit is optional if it is 0, and otherwise required.
+        unit_penalty: The share of the credit lost for leaving out the unit. If it is 0, the unit is optional.
         is_percentage: "50%" is read as 50.
         percent_is_hundredths: "50%" is read as 0.5. Without either setting, it needs review.
         significant_figures: A response is also correct if it equals an answer to this many figures.
-        figures_penalty: For writing another number of figures than `significant_figures`.
+        figures_penalty: The share of the credit lost for writing more or fewer figures than
+            `significant_figures`.
     """
 
     LABEL = N_("Numeric")
@@ -242,7 +249,10 @@ class Numeric(ItemBody, tag="numeric"):
         return next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
 
     def with_ranges_only(self) -> "Numeric":
-        """Return the nearest question that rules version 1 and Moodle can express."""
+        """Return an approximation of the question that uses only absolute tolerances.
+
+        Moodle and rules version 1 have neither relative tolerances nor significant figures.
+        """
         answers = tuple(answer.as_range(self.significant_figures) for answer in self.answers)
         return Numeric(answers, self.units, self.unit_penalty, self.is_percentage)
 

@@ -1,4 +1,7 @@
-"""Type a word or phrase. The first accepted answer that matches counts."""
+"""The short-answer question type, in which the student types a word or phrase.
+
+The response earns the credit of the first accepted answer that matches it.
+"""
 
 import re
 import unicodedata
@@ -97,7 +100,10 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         )
 
     def _first_match(self, typed: str, *spellings: _Spelling) -> WeightedAnswer | None:
-        """Return the first answer that matches as it is written, or after a spelling has rewritten both."""
+        """Return the first accepted answer that matches `typed`, or None.
+
+        The two texts are compared directly, and then after each function in `spellings` has normalised both.
+        """
         for answer in self.answers:
             is_point_or_comma = "\N{ARABIC DECIMAL SEPARATOR}" in typed + answer.text
             for locale in (NO_LOCALE, DECIMAL_COMMA) if is_point_or_comma else (NO_LOCALE,):

@@ -1,4 +1,4 @@
-"""Choose one option. A wrong option may have negative credit."""
+"""The single-choice question type: the student chooses one option, whose credit may be negative."""
 
 from fractions import Fraction
 

@@ -1,4 +1,4 @@
-"""Decide whether a statement is true."""
+"""The true/false question type."""
 
 from fractions import Fraction
 
