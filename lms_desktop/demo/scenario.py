@@ -11,7 +11,9 @@ from lms_desktop.client import signin
 from lms_desktop.client.courses import sources
 from lms_desktop.client.errors import ClientError, NodeRequestError
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.machines import machines
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
@@ -158,25 +160,23 @@ class DemoScenario:
         instructor = self._instructor
         student = self._student
         assignment = self._assignment
-        grading_list = await grades.load_grading_list(instructor, assignment=assignment)
+        grading_list = await load_grading_list(instructor, assignment=assignment)
         row = next(row for row in grading_list.rows if row.student == student.person.number)
-        submission = (
-            await grades.open_submission(instructor, version=row.versions[0]) if row.versions else None
-        )
+        submission = await open_submission(instructor, version=row.versions[0]) if row.versions else None
         if submission is None or await submission.read(submission.files[0]) != self._content.submission[1]:
             raise DemoError(_("The submission is missing or has changed."))
         line = _("{name} opened the submission. It is identical to the submitted file.")
         report(line.format(name=instructor.person.name), indent=1)
         feedback = _("Clear and well organised. Add an example of your own.")
-        sent = await grades.save_grade_draft(
+        sent = await save_grade_draft(
             instructor, assignment=assignment, row=row, points=GRADE, feedback=feedback
         )
         assert sent is not None  # there was no earlier draft
         await wait_for_write(instructor, sent.item)
         grading = self._assignment_screen("grading", student=row.student)
         await self._screenshot("4-grading", instructor, grading, row.name, feedback)
-        preview = await grades.preview_release(instructor, assignment=assignment)
-        await grades.release_grades(instructor, preview=preview)
+        preview = await preview_release(instructor, assignment=assignment)
+        await release_grades(instructor, preview=preview)
 
         async def received() -> ReleasedGrade | None:
             return (await load_assignment_details(student, assignment=assignment)).grade

@@ -20,7 +20,9 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.courses.scheme import load_default_scheme, load_latest_scheme, store_scheme
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.records import delete_records, load_records, save_record
@@ -144,12 +146,10 @@ def disk_full(_file: IO[bytes]) -> None:
 
 
 async def release_grade(room: Classroom) -> None:
-    row = (await grades.load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
-    await grades.save_grade_draft(
-        room.instructor, assignment=room.assignment, row=row, points=1500, feedback=""
-    )
-    preview = await grades.preview_release(room.instructor, assignment=room.assignment)
-    await grades.release_grades(room.instructor, preview=preview)
+    row = (await load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
+    await save_grade_draft(room.instructor, assignment=room.assignment, row=row, points=1500, feedback="")
+    preview = await preview_release(room.instructor, assignment=room.assignment)
+    await release_grades(room.instructor, preview=preview)
 
 
 async def reset_passphrase(room: Classroom) -> Session:

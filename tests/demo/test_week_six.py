@@ -21,7 +21,7 @@ from lms_desktop.client.courses.terms import load_terms
 from lms_desktop.client.coursework.links import find_linked_courses
 from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.script_questions import count_progress
 from lms_desktop.client.inbox import InboxKind, load_inbox

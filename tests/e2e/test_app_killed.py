@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from lms_desktop.client import signin
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.system.subprocesses import subprocess_environment
@@ -53,8 +53,8 @@ async def _run(classroom: Classroom, folder: Path) -> None:
     assert not any(b"half a thought" in draft for draft in drafts), "drafts must be encrypted"
 
 
-async def _row(session: Session, assignment: int) -> grades.GradingRow | None:
-    grading_list = await grades.load_grading_list(session, assignment=assignment)
+async def _row(session: Session, assignment: int) -> GradingRow | None:
+    grading_list = await load_grading_list(session, assignment=assignment)
     return next((row for row in grading_list.rows if row.current_version is not None), None)
 
 

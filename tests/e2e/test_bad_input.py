@@ -17,7 +17,9 @@ from lms_desktop.client.errors import (
     SignInError,
 )
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -193,7 +195,7 @@ def test_submission_after_due_date_is_accepted_and_marked_late(classroom: Classr
         page = await load_assignment_details(student, assignment=assignment)
         assert page.versions[0].is_late
         assert page.versions[0].late_text == "2 hours late"
-        rows = (await grades.load_grading_list(classroom.instructor, assignment=assignment)).rows
+        rows = (await load_grading_list(classroom.instructor, assignment=assignment)).rows
         assert next(row for row in rows if row.username == MIA).is_late
         await extensions.grant_extension(
             classroom.instructor,
@@ -246,22 +248,22 @@ def test_score_above_maximum_is_flagged_and_withheld(classroom: Classroom) -> No
             label="Too much",
         )
 
-        async def written() -> grades.GradingRow | None:
-            rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
+        async def written() -> GradingRow | None:
+            rows = (await load_grading_list(staff, assignment=assignment)).rows
             row = next(row for row in rows if row.student == student.number)
             return row if row.saved_grade else None
 
         row = await eventually(written)
         assert row.saved_grade is not None
         assert row.over_maximum
-        preview = await grades.preview_release(staff, assignment=assignment)
+        preview = await preview_release(staff, assignment=assignment)
         line = next(line for line in preview.lines if line.row.student == student.number)
         assert not line.will_release
         assert line.reason == "points above the maximum"
         with pytest.raises(InvalidInputError):
-            await grades.release_grades(staff, preview=preview)
+            await release_grades(staff, preview=preview)
         with pytest.raises(InvalidInputError, match="exceeds the maximum of 20"):
-            await grades.save_grade_draft(
+            await save_grade_draft(
                 staff, assignment=assignment, row=row, points=POINTS + 1, feedback="Still too much"
             )
 
@@ -282,11 +284,11 @@ def test_undecryptable_grade_is_isolated_and_replaceable(classroom: Classroom) -
         assert {line.username for line in book.lines} >= {MIA}
         (line,) = [
             line
-            for line in (await grades.preview_release(staff, assignment=assignment)).lines
+            for line in (await preview_release(staff, assignment=assignment)).lines
             if line.row.student == student.number
         ]
         assert (line.will_release, line.reason) == (False, "cannot be opened")
-        await grades.save_grade_draft(staff, assignment=assignment, row=row, points=500, feedback="Sound")
+        await save_grade_draft(staff, assignment=assignment, row=row, points=500, feedback="Sound")
         written = (await _row(classroom, assignment)).saved_grade
         assert written == GradeContent(500, "Sound")
 
@@ -325,16 +327,14 @@ def test_concurrent_submissions_are_both_kept_and_the_first_wins(
         (conflicting,) = [version for version in row.versions if version.conflicting]
         assert row.current_version is not None
         assert row.current_version != conflicting
-        await grades.save_grade_draft(
-            classroom.instructor, assignment=assignment, row=row, points=1, feedback=""
-        )
+        await save_grade_draft(classroom.instructor, assignment=assignment, row=row, points=1, feedback="")
         to_grade = (await dashboard.load_instructor_overview(classroom.instructor)).to_grade
         assert next(line for line in to_grade if line.assignment == assignment).to_grade == 0
 
     asyncio.run(run())
 
 
-async def _row(classroom: Classroom, assignment: int) -> grades.GradingRow:
+async def _row(classroom: Classroom, assignment: int) -> GradingRow:
     """Return the first student's grading row."""
-    rows = (await grades.load_grading_list(classroom.instructor, assignment=assignment)).rows
+    rows = (await load_grading_list(classroom.instructor, assignment=assignment)).rows
     return next(row for row in rows if row.username == MIA)

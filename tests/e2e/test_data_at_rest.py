@@ -10,7 +10,10 @@ from pathlib import Path
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.files.preflight import inspect_file
-from lms_desktop.client.grading import comment_bank, grades, returned_files
+from lms_desktop.client.grading import comment_bank, returned_files
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -54,22 +57,18 @@ async def simulate_school_day(classroom: Classroom, student: Session, folder: Pa
     item = await submit.submit_files(student, assignment=essay, prepared=prepared, note=note)
     await submit.wait_for_submission(student, item=item)
 
-    async def grade(feedback: str) -> grades.GradingRow:
-        rows = (await grades.load_grading_list(instructor, assignment=essay)).rows
+    async def grade(feedback: str) -> GradingRow:
+        rows = (await load_grading_list(instructor, assignment=essay)).rows
         row = next(row for row in rows if row.student == number)
-        await grades.save_grade_draft(
-            instructor, assignment=essay, row=row, points=1300, feedback=texts[feedback]
-        )
-        rows = (await grades.load_grading_list(instructor, assignment=essay)).rows
+        await save_grade_draft(instructor, assignment=essay, row=row, points=1300, feedback=texts[feedback])
+        rows = (await load_grading_list(instructor, assignment=essay)).rows
         return next(row for row in rows if row.student == number)
 
     row = await grade("the feedback of a released grade")
     await returned_files.return_files(
         instructor, assignment=essay, row=row, files=[await inspect_file(returned)]
     )
-    await grades.release_grades(
-        instructor, preview=await grades.preview_release(instructor, assignment=essay)
-    )
+    await release_grades(instructor, preview=await preview_release(instructor, assignment=essay))
     await grade("the feedback of a draft")
     until, reason = item.queued_ms + 9 * DAY_MS, texts["the reason of an extension"]
     await extensions.grant_extension(

@@ -27,7 +27,10 @@ from lms_desktop.client.discussions.topics import report_post, write_post
 from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
 from lms_desktop.client.files.blobs import get_manifest
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading import returned_files
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.regrade_requests import load_regrades, reply_to_request, request_regrade
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -101,7 +104,7 @@ SECRET = "Confidential"
 async def grade(room: Classroom, student: Session, *files: Path, release: bool) -> int:
     """Return the ID of the returned files, or 0."""
     staff, assignment = room.instructor, room.assignment
-    grading_list = await grades.load_grading_list(staff, assignment=assignment)
+    grading_list = await load_grading_list(staff, assignment=assignment)
     row = next(row for row in grading_list.rows if row.student == student.person.number)
     returned = None
     if files:
@@ -109,11 +112,11 @@ async def grade(room: Classroom, student: Session, *files: Path, release: bool) 
         returned = await returned_files.upload_returned_files(
             staff, assignment=assignment, row=row, files=checked
         )
-    await grades.save_grade_draft(
+    await save_grade_draft(
         staff, assignment=assignment, row=row, points=1500, feedback="Good", returned=returned
     )
     if release:
-        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+        await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
     return returned.file if returned else 0
 
 

@@ -12,9 +12,10 @@ from msgspec.structs import replace
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.formatting import now_ms
-from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, grades
+from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv
 from lms_desktop.client.grading.duplicates import DuplicateFile
 from lms_desktop.client.grading.grade_revisions import GradeConflict
+from lms_desktop.client.grading.grading_list import GradingList, load_grading_list, open_submission
 from lms_desktop.school.grading.grades import list_assignment_grades
 from lms_desktop.views.grade_changes.release_dialogs import RegradeDialog
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
@@ -41,7 +42,7 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
     """Capture the dialogs of the grading page, which must be open."""
     page: Any = current_page(window)
     session, context, assignment = page.session, page.context, page._assignment
-    overview = await grades.load_grading_list(session, assignment=assignment)
+    overview = await load_grading_list(session, assignment=assignment)
     graded = next(row for row in overview.rows if row.released_grade is not None)
     file = FeedbackFiles(1, (FileEntry("essay.pdf", 812_000, bytes(32)),), bytes(32))
     content = GradeContent(1900, "Part B is right after all.", file)
@@ -85,22 +86,18 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
     page.form.set_returned(None)
 
 
-async def _duplicates_dialog(
-    window: AppWindow, page: Any, overview: grades.GradingList
-) -> DuplicateFilesDialog:
+async def _duplicates_dialog(window: AppWindow, page: Any, overview: GradingList) -> DuplicateFilesDialog:
     """Present different students' files as duplicates."""
     files = []
     for row in overview.rows:
         if row.current_version is not None:
-            files.append(
-                (row, (await grades.open_submission(page.session, version=row.current_version)).files[0])
-            )
+            files.append((row, (await open_submission(page.session, version=row.current_version)).files[0]))
     (student, own), *others = files
     return DuplicateFilesDialog(window, page.context, student, (DuplicateFile(own, tuple(others)),), str)
 
 
 async def _feedback_upload_dialog(
-    window: AppWindow, page: Any, overview: grades.GradingList, folder: Path
+    window: AppWindow, page: Any, overview: GradingList, folder: Path
 ) -> ReturnFilesDialog:
     path = folder / "annotated.zip"
     submitted = [row for row in overview.rows if row.current_version is not None]

@@ -3,7 +3,7 @@
 from PySide6.QtWidgets import QAbstractButton
 
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow

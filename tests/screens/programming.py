@@ -4,7 +4,7 @@ from functools import partial
 from typing import Any
 
 from lms_desktop.client.courses.course import archive_assignment, get_assignment
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.demo.content.programming import SAMPLE_SUITE
 from lms_desktop.demo.school import DemoSchool, submit_file
 from lms_desktop.school.deadlines import NO_DUE_DATE

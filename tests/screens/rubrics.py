@@ -4,7 +4,8 @@ from typing import Any
 
 from PySide6.QtWidgets import QLineEdit
 
-from lms_desktop.client.grading import grades, regrade_requests
+from lms_desktop.client.grading import regrade_requests
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.grading.regrade_requests import RegradeSettingsDialog
@@ -37,7 +38,7 @@ async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) 
     camera.capture("grading-rubric", window)
     page.form.reply_button.click()
     await camera.capture_open_dialog("regrade-reply", window, "regrade_reply")
-    grading_list = await grades.load_grading_list(page.session, assignment=assignment)
+    grading_list = await load_grading_list(page.session, assignment=assignment)
     await camera.capture_dialog(
         "regrade-settings", window, RegradeSettingsDialog(window, page.context, grading_list)
     )

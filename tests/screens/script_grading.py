@@ -5,7 +5,7 @@ from typing import Any
 from PySide6.QtWidgets import QAbstractButton
 
 from lms_desktop.client.courses.course import add_assignment, list_courses
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.assignments import Assignment, SubmissionType

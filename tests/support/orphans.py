@@ -8,7 +8,10 @@ from pathlib import Path
 
 from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.courses.images import store_image
-from lms_desktop.client.grading import comment_bank, grades, returned_files
+from lms_desktop.client.grading import comment_bank, returned_files
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.messages import sending, threads
 from lms_desktop.client.people import people
@@ -47,9 +50,9 @@ async def session_at(school: DemoSchool, node: DemoNode, username: str = INSTRUC
     return await sign_in(node.link, username=username, passphrase=passphrase, user_data=node.user_data)
 
 
-async def grading_row(staff: Session, assignment: int, name: str = STUDENTS[0].name) -> grades.GradingRow:
+async def grading_row(staff: Session, assignment: int, name: str = STUDENTS[0].name) -> GradingRow:
     return next(
-        row for row in (await grades.load_grading_list(staff, assignment=assignment)).rows if row.name == name
+        row for row in (await load_grading_list(staff, assignment=assignment)).rows if row.name == name
     )
 
 
@@ -86,14 +89,14 @@ async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
     await submit_file(student, essay, file("essay.txt", b"first try"))
     await submit_file(student, essay, file("essay.txt", ESSAY))
     await extensions.close_assignment(staff, assignment=essay)
-    await grades.save_grade_draft(
+    await save_grade_draft(
         staff, assignment=essay, row=await grading_row(staff, essay), points=1750, feedback="Well argued"
     )
     marked = await drafts.validate_files([file("marked.txt", MARKED)])
     await returned_files.return_files(
         staff, assignment=essay, row=await grading_row(staff, essay), files=marked
     )
-    await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=essay))
+    await release_grades(staff, preview=await preview_release(staff, assignment=essay))
 
     new_course = (await course.create_course(staff, Course("Latin", "L-1", ""))).record_id
     await comment_bank.save_comment(staff, course=new_course, text="Bene")
@@ -116,9 +119,7 @@ async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
     newcomer = await school.first_sign_in(node, await people.add_person(classroom.admin, person=STUDENTS[2]))
     await course.enrol(staff, course=classroom.course, students=(newcomer.person.number,))
     row = await grading_row(staff, classroom.assignment, STUDENTS[2].name)
-    await grades.save_grade_draft(
-        staff, assignment=classroom.assignment, row=row, points=300, feedback="Welcome"
-    )
+    await save_grade_draft(staff, assignment=classroom.assignment, row=row, points=300, feedback="Welcome")
     return OrphanedIds(classroom.course, classroom.assignment, essay, new_course)
 
 

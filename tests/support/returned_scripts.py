@@ -3,8 +3,10 @@
 from lms_desktop.assessment.annotations import Annotation, AnnotationColour, AnnotationKind, Point
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.client.courses.course import add_assignment
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.annotation_store import new_annotation_id
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.paper.annotations import SCRIPT_FILE
 from lms_desktop.client.records import save_record
@@ -51,10 +53,10 @@ async def pin_comment(
 async def release_grade(staff: Session, assignment: int, student: int, points: int | None = None) -> None:
     """Release a student's draft, after giving it `points` if they are set."""
     if points is not None:
-        (row,) = (await grades.load_grading_list(staff, assignment=assignment, students=[student])).rows
-        await grades.save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
-    preview = await grades.preview_release(staff, assignment=assignment)
-    await grades.release_grades(staff, preview=preview.only_for({student}))
+        (row,) = (await load_grading_list(staff, assignment=assignment, students=[student])).rows
+        await save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
+    preview = await preview_release(staff, assignment=assignment)
+    await release_grades(staff, preview=preview.only_for({student}))
     await wait_for_sync(staff)
 
 

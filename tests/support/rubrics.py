@@ -11,7 +11,8 @@ from lms_desktop.assessment.rubrics import (
     set_score,
 )
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.session import Session
 
@@ -23,9 +24,7 @@ RUBRIC = Rubric((ARGUMENT, STYLE))
 LENIENT = Rubric((ARGUMENT, replace(STYLE, items=(replace(SPELLING, points=-50), SOURCES))))
 
 
-async def apply_items(
-    session: Session, row: grades.GradingRow, *items: RubricItem, feedback: str = ""
-) -> None:
+async def apply_items(session: Session, row: GradingRow, *items: RubricItem, feedback: str = "") -> None:
     """Save a draft, based on `row`, in which each of these items is the only one of its criterion."""
     grade = row.latest_grade or GradeContent()
     scores = grade.scores
@@ -33,7 +32,7 @@ async def apply_items(
         criterion = ARGUMENT if item in ARGUMENT.items else STYLE
         scores = set_score(scores, criterion.id, session.person.number, RubricSelection((item.id,)))
     grade = rescore_grade(grade, row.points, RUBRIC, scores)
-    await grades.save_grade_draft(
+    await save_grade_draft(
         session,
         assignment=row.assignment,
         row=row,

@@ -4,8 +4,10 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore, new_annotation_id
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.paper.annotations import SCRIPT_FILE, load_script_annotations
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import SubmissionType
@@ -18,18 +20,18 @@ async def put_on_paper(staff: Session, assignment: int) -> None:
     await edit_assignment(staff, assignment=assignment, replaces=row.revision, content=content)
 
 
-async def grading_row(staff: Session, assignment: int, student: int) -> grades.GradingRow:
-    (row,) = (await grades.load_grading_list(staff, assignment=assignment, students=[student])).rows
+async def grading_row(staff: Session, assignment: int, student: int) -> GradingRow:
+    (row,) = (await load_grading_list(staff, assignment=assignment, students=[student])).rows
     return row
 
 
 async def grade(staff: Session, assignment: int, student: int, points: int) -> None:
     row = await grading_row(staff, assignment, student)
-    await grades.save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
+    await save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
 
 
 async def release_all(staff: Session, assignment: int) -> None:
-    await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+    await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
 
 
 async def annotate(staff: Session, assignment: int, student: int, page: int, text: str) -> None:

@@ -34,7 +34,10 @@ from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
 from lms_desktop.client.gradebook.terms import period_results
-from lms_desktop.client.grading import grades, rubrics
+from lms_desktop.client.grading import rubrics
+from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
+from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.import_export.exporter import export_course
@@ -150,20 +153,20 @@ class Sequel(Story):
         await rubrics.save_rubric(
             self.staff, course=self.course, assignment=essay, rubric=replace(rubric, criteria=criteria)
         )
-        await grades.save_rescored_drafts(self.staff, assignment=essay)
+        await save_rescored_drafts(self.staff, assignment=essay)
         await release_grade(self.staff, essay, self.mia.person.number)
         assert (await self._essay_cell(self.mia)).released.points == 1900
 
     async def _choose_version(self) -> None:
-        async def load_row() -> grades.GradingRow:
+        async def load_row() -> GradingRow:
             students = [self.yusuf.person.number]
-            return (await grades.load_grading_list(self.staff, assignment=essay, students=students)).rows[0]
+            return (await load_grading_list(self.staff, assignment=essay, students=students)).rows[0]
 
         essay = self.ids["essay"]
         old = (await load_row()).submission
         new = await self._submit(self.yusuf, essay, self.file("again.txt"))
-        row = grades.choose_version(self.staff, await load_row(), old)
-        await grades.regrade(self.staff, assignment=essay, row=row, points=1300, feedback="The first counts.")
+        row = choose_version(self.staff, await load_row(), old)
+        await regrade(self.staff, assignment=essay, row=row, points=1300, feedback="The first counts.")
         assert (await load_row()).saved_choice == VersionChoice(old, declined=new.submission)
 
     async def _close_old_assignment(self) -> None:

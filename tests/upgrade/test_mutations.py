@@ -72,7 +72,7 @@ FAULTS = {
         "if edit.is_undo:",
     ),
     "rubric edit grades unseen work": (
-        "client/grading/grades.py",
+        "client/grading/grade_drafts.py",
         "e2e/grading/test_rubrics.py::test_a_rubric_edit_does_not_move_a_grade_to_a_newer_version",
         "graded = _with_graded_script(row.with_choice(row.saved_choice))",
         "graded = _with_graded_script(row)",
@@ -132,7 +132,7 @@ FAULTS = {
         "NOT a.archived",
     ),
     "correction is scaled twice": (
-        "client/grading/grades.py",
+        "client/grading/grade_drafts.py",
         "e2e/gradebook/test_changes.py::test_a_correction_after_a_rescale_is_not_scaled_again",
         "return replace(content, scale=row.scale, ",
         "return replace(content, ",

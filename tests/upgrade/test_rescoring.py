@@ -21,8 +21,11 @@ from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading import grades, quiz_scoring
+from lms_desktop.client.grading import grade_drafts, quiz_scoring
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingList, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizResults, QuizScorer, ScoredAttempt
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.quizzes import collecting, proctoring, publishing
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.review import load_own_review
@@ -32,7 +35,7 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.school.deadlines import HOUR
 from tests.support.polling import eventually
 from tests.upgrade.golden.release import GoldenSchool
-from tests.upgrade.rescoring.write import gradebook_points, release, take_quiz
+from tests.upgrade.rescoring.write import gradebook_points, take_quiz
 from tests.upgrade.test_golden import another_computer, unpack
 
 pytestmark = [pytest.mark.integration, pytest.mark.real_kdf]
@@ -79,7 +82,8 @@ class OldSchool:
 
     async def release_to(self, username: str, points: list[int | None]) -> None:
         """Release the drafts, and wait until the student's review shows `points`."""
-        await release(self.staff, self.golden.ids["quiz"])
+        preview = await preview_release(self.staff, assignment=self.golden.ids["quiz"])
+        await release_grades(self.staff, preview=preview)
         student = await self.golden.sign_in(self.node, username)
         quiz = (await self.scorer.load()).quiz
 
@@ -140,15 +144,15 @@ def test_released_points_stay_while_an_answer_awaits_review(old: tuple[DemoNode,
         quiz = school.golden.ids["quiz"]
         results = await school.scorer.load()
         mia = results.grading_list.rows[0]
-        await grades.regrade(staff, assignment=quiz, row=mia, points=250, feedback="Good")
+        await regrade(staff, assignment=quiz, row=mia, points=250, feedback="Good")
         await school.scorer.accept_new_scores(await school.scorer.load())
         assert await school.scorer.score()
 
-        line = (await grades.preview_release(staff, assignment=quiz)).lines[0]
+        line = (await preview_release(staff, assignment=quiz)).lines[0]
         assert (line.will_release, line.reason) == (False, "answers to grade")
         assert line.row.is_partly_graded
         with pytest.raises(InvalidInputError, match="not graded yet"):
-            await grades.regrade(staff, assignment=quiz, row=line.row, points=None, feedback="Very good")
+            await regrade(staff, assignment=quiz, row=line.row, points=None, feedback="Very good")
         await school.release_to("mia", [100, 100, 0, 50])
         book = await gradebook_points(staff, school.golden.ids["course"])
         assert book["mia"][0] == school.golden.seen["mia"][0]
@@ -193,7 +197,7 @@ def test_reopened_attempt_is_not_reported_as_scoring_differently(old: tuple[Demo
 
 
 def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, GoldenSchool]) -> None:
-    async def load_locked_grading_list(session: Session, **arguments: Any) -> grades.GradingList:
+    async def load_locked_grading_list(session: Session, **arguments: Any) -> GradingList:
         grading_list = await load_submission_list(session, **arguments)
         rows = (
             replace(row, saved_grade=GradeContent(), decryption_error="Locked") for row in grading_list.rows
@@ -203,12 +207,12 @@ def test_grader_who_cannot_open_a_grade_rescores_nothing(old: tuple[DemoNode, Go
     async def run() -> None:
         with (
             patch.object(quiz_scoring, "load_grading_list", load_locked_grading_list),
-            patch.object(grades, "load_grading_list", load_locked_grading_list),
+            patch.object(grade_drafts, "load_grading_list", load_locked_grading_list),
         ):
             school = await OldSchool.open(*old)
         assert await (await school.reopen()).drafts() == [250, 150, 200]
 
-    load_submission_list = grades.load_grading_list
+    load_submission_list = load_grading_list
     asyncio.run(run())
 
 

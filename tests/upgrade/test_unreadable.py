@@ -20,7 +20,9 @@ from lms_desktop.client.courses.drafts import list_drafts, save_draft
 from lms_desktop.client.courses.extensions import grant_extension
 from lms_desktop.client.errors import FileWriteError, UpdateRequiredError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.local_autosaves import LocalAutosaveStore, SavedText
 from lms_desktop.client.quizzes import publishing
 from lms_desktop.client.quizzes.timing import load_extra_time
@@ -104,10 +106,8 @@ def test_newer_accommodations_are_not_ignored(room: Classroom) -> None:
 
 def test_newer_grade_is_not_replaced(room: Classroom) -> None:
     async def grade() -> None:
-        row = (await grades.load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
-        await grades.save_grade_draft(
-            room.instructor, assignment=room.assignment, row=row, points=1, feedback=""
-        )
+        row = (await load_grading_list(room.instructor, assignment=room.assignment)).rows[0]
+        await save_grade_draft(room.instructor, assignment=room.assignment, row=row, points=1, feedback="")
 
     async def scenario() -> None:
         with newer_app():
@@ -121,11 +121,11 @@ def test_newer_grade_is_not_replaced(room: Classroom) -> None:
 def test_old_app_releases_no_grade(room: Classroom) -> None:
     async def scenario() -> None:
         staff = room.instructor
-        row = (await grades.load_grading_list(staff, assignment=room.assignment)).rows[0]
-        await grades.save_grade_draft(staff, assignment=room.assignment, row=row, points=1, feedback="")
-        preview = await grades.preview_release(staff, assignment=room.assignment)
+        row = (await load_grading_list(staff, assignment=room.assignment)).rows[0]
+        await save_grade_draft(staff, assignment=room.assignment, row=row, points=1, feedback="")
+        preview = await preview_release(staff, assignment=room.assignment)
         with older_app(), pytest.raises(UpdateRequiredError):
-            await grades.release_grades(staff, preview=preview)
+            await release_grades(staff, preview=preview)
 
     asyncio.run(scenario())
 

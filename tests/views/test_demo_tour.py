@@ -7,7 +7,8 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QFileDialog
 
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.demo.launcher import tour
 from lms_desktop.demo.launcher.app_window import DemoAppWindow
 from lms_desktop.demo.launcher.options import LauncherOptions
@@ -128,13 +129,9 @@ def test_steps_are_ticked_off_by_what_the_user_did(open_launcher, run: Runner) -
     omar = window_of(run, launcher, "omar")
     page = omar.shell.page
     assert isinstance(page, GradingPage)
-    rows = run(grades.load_grading_list(omar.session, assignment=page.assignment_id)).rows
+    rows = run(load_grading_list(omar.session, assignment=page.assignment_id)).rows
     other = next(row for row in rows if row.grade is None and row.student != page._row.student)
-    run(
-        grades.save_grade_draft(
-            omar.session, assignment=page.assignment_id, row=other, points=100, feedback=""
-        )
-    )
+    run(save_grade_draft(omar.session, assignment=page.assignment_id, row=other, points=100, feedback=""))
     wait_for_check(run, omar)
     assert launcher.tour.done == {tour.SUBMIT}, "neither the button nor a grade without the rubric counts"
     run.until(omar.isActiveWindow)

@@ -13,7 +13,9 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.discussions import moderation
 from lms_desktop.client.discussions.topics import load_discussion, prepare_post, write_post
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import Session
@@ -141,9 +143,9 @@ def test_a_post_survives_a_lost_confirmation_once_and_its_grade_is_shown(classro
             assert await texts(staff, topic) == ["Yes"]
             assert [key for key in phone.storage if "/topic/" in key] == []
 
-            row = (await grades.load_grading_list(staff, assignment=topic)).rows[0]
-            await grades.save_grade_draft(staff, assignment=topic, row=row, points=800, feedback="Say why.")
-            await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=topic))
+            row = (await load_grading_list(staff, assignment=topic)).rows[0]
+            await save_grade_draft(staff, assignment=topic, row=row, points=800, feedback="Say why.")
+            await release_grades(staff, preview=await preview_release(staff, assignment=topic))
             assert "View grade" in await tab.open(f"assignment/{topic}")
             await tab.open("grades")
             text = await tab.follow("Later school days")

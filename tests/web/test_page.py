@@ -9,7 +9,9 @@ from playwright.async_api import Page, expect
 
 from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import Session
@@ -48,7 +50,7 @@ async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> N
     """Take the laptop home, grade the photos while the school is off, and release the grade on return."""
 
     async def is_ready(staff: Session) -> bool:
-        (row,) = (await grades.load_grading_list(staff, assignment=lab.assignment)).rows
+        (row,) = (await load_grading_list(staff, assignment=lab.assignment)).rows
         return bool(row.versions) and (await staff.status()).offline_files == OfflineFiles(0, 0)
 
     await laptop.node.restart()
@@ -59,17 +61,17 @@ async def grade_offline(lab: Classroom, laptop: Laptop, photos: set[bytes]) -> N
     for node in lab.school.nodes:
         node.kill()
     staff = await laptop.restart_offline()
-    (row,) = (await grades.load_grading_list(staff, assignment=lab.assignment)).rows
+    (row,) = (await load_grading_list(staff, assignment=lab.assignment)).rows
     (version,) = row.versions
-    work = await grades.open_submission(staff, version=version)
+    work = await open_submission(staff, version=version)
     assert {await work.read(file) for file in work.files} == photos
     await annotate_sample(staff, row)
-    await grades.save_grade_draft(
+    await save_grade_draft(
         staff, assignment=lab.assignment, row=row, points=1700, feedback="**Clear** sketches."
     )
     await asyncio.gather(*(node.restart() for node in lab.school.nodes))
     await laptop.sync()
-    await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=lab.assignment))
+    await release_grades(staff, preview=await preview_release(staff, assignment=lab.assignment))
 
 
 def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: Path, tmp_path: Path) -> None:

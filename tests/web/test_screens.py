@@ -14,7 +14,9 @@ from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.errors import InvalidInputError, NodeUnreachableError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.gradebook.settings import save_scheme
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.returned_files import upload_returned_files
 from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.tutor.safety import get_safety_message
@@ -179,16 +181,14 @@ def test_grades_follow_the_late_policy_and_extensions(classroom: Classroom, tmp_
             assert "90%" in await tab.open()
             assert "Reason: Flu" in await tab.open(f"assignment/{work}")
 
-            grading_list = await grades.load_grading_list(staff, assignment=work)
+            grading_list = await load_grading_list(staff, assignment=work)
             row = next(row for row in grading_list.rows if row.student == student)
             (notes := tmp_path / "notes.md").write_text("See *chapter 2*.")
             files = await upload_returned_files(
                 staff, assignment=work, row=row, files=[await inspect_file(notes)]
             )
-            await grades.save_grade_draft(
-                staff, assignment=work, row=row, points=1900, feedback="", returned=files
-            )
-            await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=work))
+            await save_grade_draft(staff, assignment=work, row=row, points=1900, feedback="", returned=files)
+            await release_grades(staff, preview=await preview_release(staff, assignment=work))
             assert "Regraded" in await tab.open()
             assert "See chapter 2." in await tab.follow("notes.md")
 

@@ -25,7 +25,7 @@ from lms_desktop.client.gradebook.book import (
 )
 from lms_desktop.client.gradebook.explanation import format_percent, format_term_totals, format_total
 from lms_desktop.client.gradebook.loading import GradebookLoader
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.scores import Score

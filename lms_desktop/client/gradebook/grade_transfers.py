@@ -13,7 +13,9 @@ from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.book import Gradebook, GradeItem, GradeMark
 from lms_desktop.client.gradebook.editing import CellEdit, mark_text, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import ReleaseLine, ReleasePreview, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.records import load_record, release_records, save_record
@@ -284,8 +286,8 @@ async def _release_manual_grade(session: Session, row: OfferRow, edit: CellEdit)
 async def _release_grade(session: Session, assignment: int, edit: CellEdit, note: str) -> int:
     """Release a grade that belongs to no submission, so that no second late penalty applies."""
 
-    async def load() -> grades.GradingRow:
-        grading_list = await grades.load_grading_list(session, assignment=assignment, students=[edit.student])
+    async def load() -> GradingRow:
+        grading_list = await load_grading_list(session, assignment=assignment, students=[edit.student])
         if not grading_list.rows or grading_list.rows[0].decryption_error:
             raise _interrupted()
         return grading_list.rows[0]
@@ -293,7 +295,7 @@ async def _release_grade(session: Session, assignment: int, edit: CellEdit, note
     row = await load()
     old = row.latest_grade or GradeContent()
     feedback = old.feedback if note in old.feedback else f"{old.feedback}\n\n{note}".strip()
-    sent = await grades.save_grade_draft(
+    sent = await save_grade_draft(
         session,
         assignment=assignment,
         row=replace(row, submission=None),
@@ -306,8 +308,8 @@ async def _release_grade(session: Session, assignment: int, edit: CellEdit, note
     if expected is None or row.grade != expected:
         raise _interrupted()
     if row.has_draft_grade:
-        preview = grades.ReleasePreview(assignment, (grades.ReleaseLine(row, True, ""),))
-        await grades.release_grades(session, preview=preview)
+        preview = ReleasePreview(assignment, (ReleaseLine(row, True, ""),))
+        await release_grades(session, preview=preview)
     if row.exempt:
         batch = await set_exemption(
             session, assignment=assignment, students=[row.student], exempt=False, reason=""

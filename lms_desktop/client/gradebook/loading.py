@@ -30,7 +30,7 @@ from lms_desktop.client.gradebook.book import (
     calculate_line,
 )
 from lms_desktop.client.gradebook.terms import select_course_terms, term_name
-from lms_desktop.client.grading.grades import load_file_lists
+from lms_desktop.client.grading.grading_list import load_file_lists
 from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, rescore_grade, rubric_at_scale
 from lms_desktop.client.records import LoadedRecord, load_records
 from lms_desktop.client.session import Role, Session

@@ -32,7 +32,12 @@ from lms_desktop.client.files.csv_export import (
 from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
 from lms_desktop.client.files.file_names import fold_name, portable_name
 from lms_desktop.client.grading.grade_csv import describe_unsubmitted
-from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list, open_submission
+from lms_desktop.client.grading.grading_list import (
+    GradingList,
+    GradingRow,
+    load_grading_list,
+    open_submission,
+)
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.documents.pdf_check import check_header_and_trailer

@@ -8,7 +8,7 @@ from lms_desktop.client.courses.starter_files import load_starter_files
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading.grades import GradingList, GradingRow
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import Assignment
 

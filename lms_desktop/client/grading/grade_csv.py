@@ -25,7 +25,8 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInpu
 from lms_desktop.client.files.csv_export import Cell, format_iso_time, parse_exported_csv, save_csv
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.name_matching import PersonMatcher
-from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _

@@ -1,9 +1,7 @@
 """Guards existing grades when an assignment's grading type changes."""
 
-from lms_desktop.client.errors import (
-    InvalidInputError,
-)
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType

@@ -52,12 +52,8 @@ from lms_desktop.client.errors import (
     NodeRequestError,
     UpdateRequiredError,
 )
-from lms_desktop.client.grading.grades import (
-    GradingList,
-    GradingRow,
-    load_grading_list,
-    update_grade_drafts,
-)
+from lms_desktop.client.grading.grade_drafts import update_grade_drafts
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.grading.response_sources import (
     AttemptSource,
     QuizScripts,
@@ -76,11 +72,7 @@ from lms_desktop.client.grading.saved_scores import (
     saved_attempts,
 )
 from lms_desktop.client.grading.script_status import page_digest
-from lms_desktop.client.quizzes.collecting import (
-    AttemptHistory,
-    collect_attempts,
-    load_attempt_histories,
-)
+from lms_desktop.client.quizzes.collecting import AttemptHistory, collect_attempts, load_attempt_histories
 from lms_desktop.client.quizzes.publishing import QuestionSet, load_quiz, load_staff_questions
 from lms_desktop.client.quizzes.review import encode_script_review, read_review, review_record
 from lms_desktop.client.records import load_records, save_record, save_student_records

@@ -3,8 +3,10 @@
 from lms_desktop.client.courses.extensions import set_resubmission
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_content
+from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.proctoring import grant_attempt
 from lms_desktop.client.session import Session
@@ -15,7 +17,7 @@ from lms_desktop.school.quizzes.quizzes import QuizRow, get_quiz
 
 
 async def return_for_resubmission(
-    session: Session, *, row: grades.GradingRow, grade: GradeContent, due_ms: int
+    session: Session, *, row: GradingRow, grade: GradeContent, due_ms: int
 ) -> None:
     """Release one student's `grade`, then ask them to resubmit (instructors). It is safe to repeat.
 
@@ -42,17 +44,17 @@ async def return_for_resubmission(
         )
     if not (await session.status()).quorum:
         raise _offline_error()
-    await grades.save_grade_content(session, assignment=assignment, row=row, content=grade)
+    await save_grade_content(session, assignment=assignment, row=row, content=grade)
     if await find_grade_conflict(session, assignment=assignment, student=row.student):
         raise InvalidInputError(
             _("A colleague has just changed this grade."), hint=_("Review it and try again.")
         )
     for quiz in await session.query(get_quiz, assignment):
         await _prepare_retake(session, quiz, row.student)
-    preview = await grades.preview_release(session, assignment=assignment)
+    preview = await preview_release(session, assignment=assignment)
     for line in (line for line in preview.lines if line.row.student == row.student):
         if line.will_release:
-            await grades.release_grades(session, preview=grades.ReleasePreview(assignment, (line,)))
+            await release_grades(session, preview=ReleasePreview(assignment, (line,)))
         elif line.row.released is None or line.row.has_unreleased_changes:
             raise InvalidInputError(_("The grade cannot be released: {reason}.").format(reason=line.reason))
     await set_resubmission(
@@ -64,7 +66,7 @@ async def return_for_resubmission(
     )
 
 
-async def withdraw_resubmission(session: Session, *, row: grades.GradingRow) -> None:
+async def withdraw_resubmission(session: Session, *, row: GradingRow) -> None:
     """Withdraw the request, and any attempt that came with it. Raises like `set_resubmission`."""
     for quiz in await session.query(get_quiz, row.assignment):
         await grant_attempt(session, quiz, row.student, granted=False)

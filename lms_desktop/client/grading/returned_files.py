@@ -38,12 +38,8 @@ from lms_desktop.client.files.generated_files import GeneratedKind, classify_pat
 from lms_desktop.client.files.name_matching import PersonMatcher
 from lms_desktop.client.files.preflight import CheckedFile, check_count, inspect_file
 from lms_desktop.client.grading.bulk_download import INDEX_FILE
-from lms_desktop.client.grading.grades import (
-    GradingRow,
-    load_file_lists,
-    load_grading_list,
-    save_grade_draft,
-)
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import GradingRow, load_file_lists, load_grading_list
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import temp_files

@@ -23,7 +23,8 @@ from lms_desktop.assessment.rubrics import (
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import GradingList, GradingRow, save_grade_content
+from lms_desktop.client.grading.grade_drafts import save_grade_content
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.grading.rubric_scores import (
     find_assignment,
     load_rubric,

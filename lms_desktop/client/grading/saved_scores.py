@@ -11,7 +11,7 @@ from lms_desktop.assessment.items import ItemReview
 from lms_desktop.assessment.paper.responses import AnswerOrigin
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.assessment.rubrics import AttemptScores
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.quizzes.collecting import AttemptHistory
 
 StoredResults = Iterable[tuple[Response, AnswerOrigin | None, ResponseResult]]

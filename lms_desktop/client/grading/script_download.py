@@ -15,7 +15,7 @@ from lms_desktop.client.errors import CannotDecryptError, NodeUnreachableError, 
 from lms_desktop.client.files.download import create_unique_folder, save_bytes
 from lms_desktop.client.files.file_names import portable_name, portable_paths
 from lms_desktop.client.grading.bulk_download import DownloadProgress, DownloadResult, family_name_first
-from lms_desktop.client.grading.grades import GradingRow, load_grading_list
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.paper.annotations import load_script_annotations
 from lms_desktop.client.paper.documents import export_script, open_script
 from lms_desktop.client.session import Session

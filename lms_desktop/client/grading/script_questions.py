@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from lms_desktop.assessment.attempt_scores import ScoredResponse
 from lms_desktop.assessment.paper.responses import AnswerState, BubbleField, PaperAnswer
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.quiz_scoring import QuizResults, ScoredAttempt
 from lms_desktop.school.paper.scripts import Script
 

@@ -20,7 +20,7 @@ from lms_desktop.client.encryption import (
 from lms_desktop.client.errors import CannotDecryptError, UpdateRequiredError
 from lms_desktop.client.files.download import safe_relative_paths
 from lms_desktop.client.gradebook.explanation import format_percent
-from lms_desktop.client.grading.grades import open_submission
+from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.grading.returned_files import open_returned_files
 from lms_desktop.client.grading.rubric_text import format_criterion_score

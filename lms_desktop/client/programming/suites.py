@@ -19,7 +19,7 @@ from lms_desktop.client.errors import (
     as_input_error,
     as_update_required,
 )
-from lms_desktop.client.grading.grades import GradingList
+from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubrics import check_rubric, save_rubric
 from lms_desktop.client.records import load_record, read_blob, save_record, upload_blob

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from lms_desktop.client.files.blobs import Progress
-from lms_desktop.client.grading.grades import GradingList, GradingRow
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.answer_autosaves import TypedAnswer, merge_answers
 from lms_desktop.client.submissions.submit import submit_contents

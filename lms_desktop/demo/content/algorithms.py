@@ -7,8 +7,9 @@ from lms_desktop.assessment.quiz import MAX_ATTEMPTS, FixedQuestion, QuizPlan, Q
 from lms_desktop.client.courses import announcements, drafts
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.courses.scheme import save_item_rule
-from lms_desktop.client.grading import grades, regrade_requests, rubrics
+from lms_desktop.client.grading import regrade_requests, rubrics
 from lms_desktop.client.grading.comment_bank import save_comment
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.quizzes.bank.bank import ItemBank, random_id
 from lms_desktop.client.quizzes.bank.import_export import read_question_file
 from lms_desktop.client.quizzes.bank.quiz_drafts import publish_quiz_draft, save_quiz_draft
@@ -195,7 +196,7 @@ async def _release_first_halves(classroom: Classroom) -> None:
     assignment = classroom.assignments[HALVES.title]
     await save_grades(classroom, HALVES, _HALVES_RELEASED)
     mia = classroom.students["mia"].person.number
-    grading_list = await grades.load_grading_list(instructor, assignment=assignment, students=[mia])
+    grading_list = await load_grading_list(instructor, assignment=assignment, students=[mia])
     await annotate_sample(instructor, grading_list.rows[0])
     await release(classroom, HALVES.title)
     await regrade_requests.allow_regrade_requests(

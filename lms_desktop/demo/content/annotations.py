@@ -2,7 +2,7 @@
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationColour, AnnotationKind
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, annotation_store, new_annotation_id
-from lms_desktop.client.grading.grades import GradingRow, open_submission
+from lms_desktop.client.grading.grading_list import GradingRow, open_submission
 from lms_desktop.client.session import Session
 
 MARKS = (

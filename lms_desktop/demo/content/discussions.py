@@ -7,7 +7,8 @@ from typing import Final
 from lms_desktop.client.discussions import moderation, topics
 from lms_desktop.client.discussions.sharing import share_course_topics
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import update_grade_drafts
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.demo.content.homework import DUE_AT, publish_assignment, release
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time, week_start
 from lms_desktop.demo.school import INSTRUCTOR, ZONE
@@ -183,8 +184,6 @@ class _Topic:
 async def _grade_debate(classroom: Classroom) -> None:
     instructor = classroom.instructor
     by_student = {classroom.students[name].person.number: grade for name, grade in _DEBATE_GRADES.items()}
-    grading_list = await grades.load_grading_list(instructor, assignment=classroom.assignments[DEBATE])
-    await grades.update_grade_drafts(
-        instructor, grading_list, by_student, lambda row: by_student[row.student]
-    )
+    grading_list = await load_grading_list(instructor, assignment=classroom.assignments[DEBATE])
+    await update_grade_drafts(instructor, grading_list, by_student, lambda row: by_student[row.student])
     await release(classroom, DEBATE)

@@ -13,8 +13,9 @@ from lms_desktop.client.courses.extensions import set_exemption
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.preflight import CheckedFile
-from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grade_drafts import update_grade_drafts
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.submissions.submit import submit_contents
 from lms_desktop.demo.content.timeline import Classroom, Timeline, school_time
@@ -155,9 +156,7 @@ async def save_grades(classroom: Classroom, homework: Homework, usernames: Colle
     """Save draft grades for these students. Missing work gets a zero."""
     instructor = classroom.instructor
     usernames_by_id = {classroom.students[username].person.number: username for username in usernames}
-    grading_list = await grades.load_grading_list(
-        instructor, assignment=classroom.assignments[homework.title]
-    )
+    grading_list = await load_grading_list(instructor, assignment=classroom.assignments[homework.title])
 
     def grade(row: GradingRow) -> GradeContent | None:
         if row.exempt:
@@ -171,7 +170,7 @@ async def save_grades(classroom: Classroom, homework: Homework, usernames: Colle
         scored = rescore_grade(GradeContent(), row.points, grading_list.rubric, scores)
         return GradeContent(scored.points, work.feedback, rubric=scored.rubric)
 
-    await grades.update_grade_drafts(instructor, grading_list, usernames_by_id, grade)
+    await update_grade_drafts(instructor, grading_list, usernames_by_id, grade)
 
 
 def _score(rubric: Rubric, grader: int, selections: Sequence[RubricSelection]) -> Scores:
@@ -183,5 +182,5 @@ def _score(rubric: Rubric, grader: int, selections: Sequence[RubricSelection]) -
 
 async def release(classroom: Classroom, title: str) -> None:
     """Release an assignment's draft grades."""
-    preview = await grades.preview_release(classroom.instructor, assignment=classroom.assignments[title])
-    await grades.release_grades(classroom.instructor, preview=preview)
+    preview = await preview_release(classroom.instructor, assignment=classroom.assignments[title])
+    await release_grades(classroom.instructor, preview=preview)

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from lms_desktop.client.courses.course import list_courses
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.receipts import load_receipt

@@ -19,7 +19,8 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.students.taught import list_taught_students
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits

@@ -14,7 +14,7 @@ from lms_desktop.client.courses.drafts import validate_files
 from lms_desktop.client.courses.placement import Placement
 from lms_desktop.client.coursework.coursework import find_coursework
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.views.courses.form_dialog import format_unpublished_message, notify_published

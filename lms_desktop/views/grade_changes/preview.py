@@ -27,7 +27,7 @@ from lms_desktop.client.gradebook.changes import (
     set_assignment,
     set_grades,
 )
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import Assignment, AssignmentRow, GradingType

@@ -9,11 +9,12 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading import grades as api
+from lms_desktop.client.grading.grade_release import ReleaseLine, ReleasePreview, release_grades
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict, load_grade_history
-from lms_desktop.client.grading.grades import GradingRow, ReleaseLine
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade, format_points
 from lms_desktop.client.grading.regrade_requests import describe_window
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses.assignments import GradingType
 from lms_desktop.views.grade_changes.change_history import history_card
@@ -42,7 +43,7 @@ class ReleaseDialog(Dialog):
         self,
         parent: QWidget,
         context: PageContext,
-        preview: api.ReleasePreview,
+        preview: ReleasePreview,
         already_released: Set[int],
         on_released: Callable[[], None],
         *,
@@ -147,7 +148,7 @@ class ReleaseDialog(Dialog):
 
     async def _release(self) -> None:
         preview = self._preview.only_for(self._selected)
-        sent = await api.release_grades(self._context.session, preview=preview)
+        sent = await release_grades(self._context.session, preview=preview)
         if any(batch.is_pending for batch in sent):
             self.messages.info(
                 _("Saved on this computer. It will sync when the school network is available.")
@@ -210,7 +211,7 @@ class RegradeDialog(Dialog):
     async def _regrade(self) -> None:
         assignment, student, content = self._new
         session = self._context.session
-        sent = await api.regrade(
+        sent = await regrade(
             session,
             assignment=assignment,
             row=student,
@@ -268,7 +269,7 @@ def _version_labels(row: GradingRow, submission: int | None) -> list[QWidget]:
     return [label(text, "muted")]
 
 
-def _outdated_banner(preview: api.ReleasePreview) -> Banner:
+def _outdated_banner(preview: ReleasePreview) -> Banner:
     count = preview.outdated_count
     text = ngettext(
         "{n} student has submitted a newer version that is not graded.",
@@ -278,7 +279,7 @@ def _outdated_banner(preview: api.ReleasePreview) -> Banner:
     return Banner(text.format(n=count) if count else "", "warning")
 
 
-def _script_banner(preview: api.ReleasePreview) -> Banner:
+def _script_banner(preview: ReleasePreview) -> Banner:
     sentences = []
     if count := sum(line.needs_check for line in preview.lines):
         text = ngettext(
@@ -316,7 +317,7 @@ def script_update_banner(student: GradingRow) -> Banner:
     return Banner(f"{changed} {describe_unconfirmed_pages(student)}".strip(), "warning")
 
 
-def _answer_key_banner(preview: api.ReleasePreview) -> Banner:
+def _answer_key_banner(preview: ReleasePreview) -> Banner:
     text = _("Results include the correct answers, and some students still have attempts left.")
     if any(line.row.is_on_paper for line in preview.lines):
         text = _(
@@ -326,7 +327,7 @@ def _answer_key_banner(preview: api.ReleasePreview) -> Banner:
     return Banner(text if preview.shows_answers_early else "", "warning")
 
 
-def _stale_zero_banner(preview: api.ReleasePreview) -> Banner:
+def _stale_zero_banner(preview: ReleasePreview) -> Banner:
     count = preview.stale_zero_count
     text = ngettext(
         "{n} zero is withheld because the work has since arrived. Grade the work, or keep the zero.",
@@ -336,7 +337,7 @@ def _stale_zero_banner(preview: api.ReleasePreview) -> Banner:
     return Banner(text.format(n=count) if count else "", "warning")
 
 
-def _unscored_banner(preview: api.ReleasePreview) -> Banner:
+def _unscored_banner(preview: ReleasePreview) -> Banner:
     count = sum(
         line.will_release and _content(line).points is None and line.row.grading is not GradingType.UNGRADED
         for line in preview.lines

@@ -21,7 +21,7 @@ from lms_desktop.client.gradebook.export import GradebookFormat, export_gradeboo
 from lms_desktop.client.gradebook.grade_transfers import list_offers
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.gradebook.terms import describe_undecided, narrow_to_term
-from lms_desktop.client.grading.grades import preview_release
+from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.report_cards.issuing import count_outdated
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school.changes import ChangeSet

@@ -15,10 +15,10 @@ from msgspec.structs import replace
 from PySide6.QtCore import QTimer
 
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.grade_autosaves import save_grade_form_soon
+from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_content
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.views.grade_changes.release_dialogs import notify_conflict
 from lms_desktop.views.screen.page import PageContext
@@ -130,7 +130,7 @@ class GradeAutosaver:
         """
         self._saves_in_flight += 1
         try:
-            await api.save_grade_content(
+            await save_grade_content(
                 self._context.session, assignment=self._assignment, row=row, content=content
             )
             self._acknowledged[row.student] = content
@@ -142,7 +142,7 @@ class GradeAutosaver:
             self._context.session, assignment=self._assignment, student=row.student
         )
         if conflict is not None and conflict.is_trivial:
-            await api.resolve_grade_conflict(
+            await resolve_grade_conflict(
                 self._context.session, assignment=self._assignment, row=row, conflict=conflict, keep_mine=True
             )
             conflict = await find_grade_conflict(

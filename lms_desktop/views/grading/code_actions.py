@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QMenu
 from lms_desktop.assessment.code_tests import CodeTestSuite, is_program
 from lms_desktop.client.courses.file_requirements import requires_code
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import GradingList
+from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.programming.running import read_stored_program
 from lms_desktop.client.programming.suites import has_suite, load_suite
 from lms_desktop.i18n import _

@@ -15,7 +15,7 @@ from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.grade_revisions import GradeConflict
-from lms_desktop.client.grading.grades import GradingList, GradingRow
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
 from lms_desktop.client.grading.rubric_scores import rescore_grade

@@ -8,16 +8,14 @@ from pathlib import Path
 from PySide6.QtGui import QAction
 
 from lms_desktop.client.grading import grade_csv
-from lms_desktop.client.grading.grades import GradingList
+from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.i18n import _
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.messages.new_message import can_message_students
 from lms_desktop.views.screen.page import Page, Route
-from lms_desktop.views.widgets.common import (
-    menu_button,
-)
+from lms_desktop.views.widgets.common import menu_button
 from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, choose_save_path
 from lms_desktop.views.widgets.icons import icon
 

@@ -16,12 +16,20 @@ from PySide6.QtWidgets import QTabWidget, QWidget
 
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
-from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading import returned_files
 from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
+from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict
+from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grade_revisions import GradeConflict, find_grade_conflict
-from lms_desktop.client.grading.grades import GradingList, GradingRow
+from lms_desktop.client.grading.grading_list import (
+    GradingList,
+    GradingRow,
+    awaits_marks,
+    choose_version,
+    load_grading_list,
+    reload_grading_rows,
+)
 from lms_desktop.client.grading.rubrics import redact_file_name
 from lms_desktop.client.grading.version_choice import VersionChoice
 from lms_desktop.client.submissions import claims as claims_api
@@ -120,7 +128,7 @@ class GradingPage(Page):
         self._assignment = self.assignment_id = route.key
         self._initial_student: int | None = route.item
         self._former = (route.item,) if route.item else ()  # The gradebook also links to former students.
-        self._grading_list: api.GradingList | None = None
+        self._grading_list: GradingList | None = None
         self._row: GradingRow | None = None
         self._cache = SubmissionCache(context.session)
         self.autosaver = GradeAutosaver(context, self._assignment, self._save_form, self._on_saved)
@@ -268,8 +276,8 @@ class GradingPage(Page):
         """Reload the list without overwriting edits in progress."""
         await self._show_loaded(self._load_grading_list())
 
-    async def _load_grading_list(self) -> api.GradingList:
-        return await api.load_grading_list(
+    async def _load_grading_list(self) -> GradingList:
+        return await load_grading_list(
             self.session, assignment=self._assignment, previous=self._grading_list, former=self._former
         )
 
@@ -280,7 +288,7 @@ class GradingPage(Page):
             await self.load()
         else:
             students = {self._row.student, *(changes.students or ())}
-            await self._show_loaded(api.reload_grading_rows(self.session, grading_list, students))
+            await self._show_loaded(reload_grading_rows(self.session, grading_list, students))
 
     async def _show_loaded(self, loading: Awaitable[GradingList]) -> None:
         saves_before = self.autosaver.completed_saves
@@ -300,7 +308,7 @@ class GradingPage(Page):
         lines = [claims_api.format_claim_for_staff(claim, self.context.zone) for claim in claims]
         self._claims.set_message("\n".join((header, *lines)) if claims else "", "accent")
 
-    def show_grading_list(self, grading_list: api.GradingList, *, is_stale: bool = False) -> None:
+    def show_grading_list(self, grading_list: GradingList, *, is_stale: bool = False) -> None:
         """Update the page. A stale list, which predates the latest save, leaves the form unchanged."""
         is_first_load = self._grading_list is None
         names_toggled = self._grading_list is not None and bool(self._grading_list.hidden_names) != bool(
@@ -357,7 +365,7 @@ class GradingPage(Page):
             student = self._row.student if self._row else None
             self.context.navigate(Route("scripts", row.assignment, row.content.title, student))
 
-    def _update_current_student(self, grading_list: api.GradingList) -> None:
+    def _update_current_student(self, grading_list: GradingList) -> None:
         """Apply changes to the selected student without overwriting edits in progress."""
         current = self.list.selected_row()
         shown = self._row
@@ -414,7 +422,7 @@ class GradingPage(Page):
 
     def _choose_version(self, submission: int | None) -> None:
         if self._row is not None:
-            self._row = api.choose_version(self.session, self._row, submission)
+            self._row = choose_version(self.session, self._row, submission)
             self.form.change_version(self._row)
             self._show_version(_default_version(self._row))
             self._save_form()
@@ -642,7 +650,7 @@ class GradingPage(Page):
         key = {"assignment": self._assignment}
         conflict = await find_grade_conflict(self.session, student=student.student, **key)
         if conflict is not None:
-            await api.resolve_grade_conflict(
+            await resolve_grade_conflict(
                 self.session, row=student, conflict=conflict, keep_mine=keep_mine, **key
             )
         else:
@@ -757,7 +765,7 @@ class GradingPage(Page):
         if self.quiz is not None:
             await self.quiz.finish()
         await self.autosaver.wait_for_saves()
-        preview = await api.preview_release(self.session, assignment=self._assignment, former=self._former)
+        preview = await preview_release(self.session, assignment=self._assignment, former=self._former)
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes
         }
@@ -785,7 +793,7 @@ class GradingPage(Page):
     def _regrade(self) -> None:
         student = self._row
         content = self.form.value()
-        if content.is_blank and student and api.awaits_marks(student.saved_grade or content):
+        if content.is_blank and student and awaits_marks(student.saved_grade or content):
             self.messages.info(_("Some answers are not graded yet."))  # An error in the form would stay.
             return
         if student is None or content.is_blank:

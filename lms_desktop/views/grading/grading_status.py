@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from lms_desktop.assessment.rubrics import Criterion
-from lms_desktop.client.grading.grades import GradingRow, awaits_marks
+from lms_desktop.client.grading.grading_list import GradingRow, awaits_marks
 from lms_desktop.client.grading.points import format_grade
 from lms_desktop.i18n import _
 from lms_desktop.school.courses.assignments import GradingType

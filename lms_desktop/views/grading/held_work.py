@@ -7,7 +7,7 @@ from lms_desktop.client.audit.rejections import describe_key_warning, describe_r
 from lms_desktop.client.courses.extensions import accept_held_submission
 from lms_desktop.client.formatting import format_datetime, now_ms
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.i18n import _
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.grade_changes.preview import confirm_edits

@@ -6,8 +6,8 @@ from PySide6.QtWidgets import QCheckBox, QRadioButton, QWidget
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.regrade_requests import (
     RegradeThread,
@@ -15,6 +15,7 @@ from lms_desktop.client.grading.regrade_requests import (
     clean_message,
     reply_to_request,
 )
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.i18n import _, pgettext
 from lms_desktop.school.grading.regrade_requests import (
     MAX_WINDOW_DAYS,
@@ -37,7 +38,7 @@ from lms_desktop.views.widgets.number_fields import SpinBox
 class RegradeSettingsDialog(Dialog):
     """Sets the deadline for an assignment's regrade requests, and lists those received."""
 
-    def __init__(self, parent: QWidget, context: PageContext, grading_list: grades.GradingList) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, grading_list: GradingList) -> None:
         super().__init__(parent, "regrades", _("Regrade requests"), _("&Save"), context.messages)
         self._session = context.session
         self._assignment = grading_list.row.assignment
@@ -98,7 +99,7 @@ class RegradeReplyDialog(Dialog):
         parent: QWidget,
         context: PageContext,
         thread: RegradeThread,
-        row: grades.GradingRow,
+        row: GradingRow,
         grade: GradeContent,
     ) -> None:
         title = _("Regrade request from {name}").format(name=row.name)
@@ -131,7 +132,7 @@ class RegradeReplyDialog(Dialog):
         if (grade := self._new_grade) is not None:
             if grade.is_blank:
                 raise InvalidInputError(_("Enter a grade first."))
-            await grades.regrade(
+            await regrade(
                 self._session,
                 assignment=row.assignment,
                 row=row,

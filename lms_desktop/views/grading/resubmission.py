@@ -3,7 +3,7 @@
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_grade
 from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
 from lms_desktop.i18n import _

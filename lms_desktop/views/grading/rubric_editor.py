@@ -15,7 +15,8 @@ from lms_desktop.assessment.rubrics import MAX_CRITERIA, MAX_ITEMS, MAX_TEXT_LEN
 from lms_desktop.assessment.scaling import UNSCALED
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.changes import GradeChange
-from lms_desktop.client.grading.grades import GradingList, save_rescored_drafts
+from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
+from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.grading.rubric_text import (

@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QColor, QFont, QPainter
 from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.i18n import _
 from lms_desktop.views.widgets.common import strong_font
 from lms_desktop.views.widgets.direction import displayed, logical_margins

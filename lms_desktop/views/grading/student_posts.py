@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.client.discussions.topics import DecryptedPost, StudentPost, load_student_posts
 from lms_desktop.client.formatting import format_datetime, now_ms
-from lms_desktop.client.grading.grades import GradingList
+from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.discussions.listing import TopicPostRow
 from lms_desktop.views.discussions.post_text import PostText, shorten

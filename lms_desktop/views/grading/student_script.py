@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.paper.annotations import SCRIPT_FILE
 from lms_desktop.client.records import LoadedRecord
 from lms_desktop.errors import UserFacingError

@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QSizePolicy
 
 from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.formatting import format_collected, format_datetime, now_ms
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.submissions.labels import describe_lateness
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.deadlines import DeadlineSource, format_lateness

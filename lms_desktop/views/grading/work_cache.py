@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading.grades import open_submission
+from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.paper.documents import ScriptDocument, open_script
 from lms_desktop.client.records import LoadedRecord
 from lms_desktop.client.session import Session

@@ -4,7 +4,7 @@ from PySide6.QtWidgets import QProgressBar, QSizePolicy
 
 from lms_desktop.assessment.code_tests import CodeTestSuite
 from lms_desktop.assessment.rubrics import Rubric
-from lms_desktop.client.grading.grades import GradingList
+from lms_desktop.client.grading.grading_list import GradingList
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.programming import autograding
 from lms_desktop.client.programming.autograding import AutogradeLine, AutogradeState

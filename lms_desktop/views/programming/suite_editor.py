@@ -23,7 +23,7 @@ from lms_desktop.assessment.code_tests import (
     is_query,
 )
 from lms_desktop.client.errors import InvalidInputError, as_input_error
-from lms_desktop.client.grading.grades import save_rescored_drafts
+from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
 from lms_desktop.client.grading.points import format_points, format_points_with_unit
 from lms_desktop.client.programming.running import ProgramRunner
 from lms_desktop.client.programming.suites import check_suite, load_suite, save_suite

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QProgressBar
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.formatting import format_time_ago, now_ms
 from lms_desktop.client.gradebook import changes
-from lms_desktop.client.grading.grades import GradingList, GradingRow
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow
 from lms_desktop.client.workspaces.collecting import CollectableWork, collect_work, preview_collection
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.grade_changes.preview import confirm_changes

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from PySide6.QtCore import QTimer
 
 from lms_desktop.client.formatting import format_time_ago, now_ms
-from lms_desktop.client.grading.grades import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
 from lms_desktop.client.programming.suites import has_suite
 from lms_desktop.client.workspaces.presence import StudentActivity, load_activity, lower_hand
 from lms_desktop.i18n import _, ngettext, pgettext

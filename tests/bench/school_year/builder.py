@@ -29,7 +29,7 @@ from lms_desktop.client.encryption import (
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -140,8 +140,8 @@ class YearBuilder:
         """Release the previous grades, then publish, submit and grade one week's work."""
         instructor = self._sessions[course.instructor]
         if course.drafts:
-            preview = await grades.preview_release(instructor, assignment=course.assignment)
-            await grades.release_grades(instructor, preview=preview)
+            preview = await preview_release(instructor, assignment=course.assignment)
+            await release_grades(instructor, preview=preview)
         commands = [sign(self._sessions[name], GradeSeen(grade)) for name, grade in course.drafts.items()]
         material = await self._add_material(course, week)
         revision = (await courses.get_material(instructor, material)).revision

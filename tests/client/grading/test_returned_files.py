@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.files.archives import SourceEntry
 from lms_desktop.client.grading.bulk_download import student_folder_name
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.returned_files import StudentMatcher, _classify_by_name
 from tests.client.rows import student, version
 

@@ -10,7 +10,9 @@ from lms_desktop.assessment.grading_scheme import GradingScheme, LatePolicy
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.scheme import store_scheme
 from lms_desktop.client.discussions.topics import write_post
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.receipts import load_receipt
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -52,14 +54,12 @@ async def answer_text(session: Session, room: Classroom, reason: str, assignment
 
 async def grade(room: Classroom, assignment: int, *, release: bool) -> None:
     """Give the first student 15 of 20 points, with feedback."""
-    result = await grades.load_grading_list(room.instructor, assignment=assignment)
+    result = await load_grading_list(room.instructor, assignment=assignment)
     row = next(row for row in result.rows if row.student == room.students[0].person.number)
-    await grades.save_grade_draft(
-        room.instructor, assignment=assignment, row=row, points=1500, feedback=FEEDBACK
-    )
+    await save_grade_draft(room.instructor, assignment=assignment, row=row, points=1500, feedback=FEEDBACK)
     if release:
-        preview = await grades.preview_release(room.instructor, assignment=assignment)
-        await grades.release_grades(room.instructor, preview=preview)
+        preview = await preview_release(room.instructor, assignment=assignment)
+        await release_grades(room.instructor, preview=preview)
 
 
 def test_answers_about_a_discussion_mention_posts(classroom: Classroom) -> None:

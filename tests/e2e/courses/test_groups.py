@@ -12,7 +12,9 @@ from lms_desktop.client.courses.course import load_course_details
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
@@ -95,15 +97,15 @@ def test_assistant_reads_grades_and_replies_only_within_their_group(tmp_path: Pa
             assert active.keys() == {(before, mia.person.number), (assignment, mia.person.number)}
             await set_exempt(assignment, False, mia)
 
-            (row,) = (await grades.load_grading_list(tom, assignment=assignment)).rows
-            await grades.save_grade_draft(tom, assignment=assignment, row=row, points=1500, feedback="Good.")
-            await grades.release_grades(tom, preview=await grades.preview_release(tom, assignment=assignment))
+            (row,) = (await load_grading_list(tom, assignment=assignment)).rows
+            await save_grade_draft(tom, assignment=assignment, row=row, points=1500, feedback="Good.")
+            await release_grades(tom, preview=await preview_release(tom, assignment=assignment))
             (card,) = await threads.list_course_threads(tom)
             assert card.text == "From Mia Larsen"
             await threads.post_reply(tom, question=card.question, text="On Friday.")
             thread = await threads.load_thread(instructor, question=card.question)
             assert [post.text for post in thread.posts] == ["From Mia Larsen", "On Friday."]
-            mias, yusufs = (await grades.load_grading_list(instructor, assignment=assignment)).rows
+            mias, yusufs = (await load_grading_list(instructor, assignment=assignment)).rows
             assert (mias.released_grade, yusufs.released_grade) == (GradeContent(1500, "Good."), None)
 
             await staff.set_staff(instructor, course=course, people=[classroom.admin.person.number])

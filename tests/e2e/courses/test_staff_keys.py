@@ -7,7 +7,8 @@ import pytest
 from lms_desktop.client.courses import course
 from lms_desktop.client.encryption import GradeContent, Recipient, create_key_generation
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import CourseSetStaff
 from lms_desktop.school.machines.lifecycle import get_school
@@ -30,8 +31,8 @@ async def rotate_course_key(
     await author.send(CourseSetStaff(classroom.course, generation), label="New staff")
 
 
-async def first_row(session: Session, assignment: int) -> grades.GradingRow:
-    return (await grades.load_grading_list(session, assignment=assignment)).rows[0]
+async def first_row(session: Session, assignment: int) -> GradingRow:
+    return (await load_grading_list(session, assignment=assignment)).rows[0]
 
 
 def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(classroom: Classroom) -> None:
@@ -41,9 +42,7 @@ def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(c
 
         async def grade(session: Session, assignment: int, feedback: str) -> None:
             row = await first_row(session, assignment)
-            await grades.save_grade_draft(
-                session, assignment=assignment, row=row, points=700, feedback=feedback
-            )
+            await save_grade_draft(session, assignment=assignment, row=row, points=700, feedback=feedback)
 
         await grade(instructor, before, "Written before")
         row = await first_row(substitute, before)
@@ -56,7 +55,7 @@ def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(c
         await rotate_course_key(classroom, substitute, 3, (substitute,))
         await grade(substitute, after, "Written after")
 
-        async def arrived() -> grades.GradingRow | None:
+        async def arrived() -> GradingRow | None:
             row = await first_row(instructor, after)
             return row if row.saved_grade else None
 

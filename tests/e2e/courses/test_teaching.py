@@ -25,7 +25,9 @@ from lms_desktop.client.errors import (
     EditConflictError,
     InvalidInputError,
 )
-from lms_desktop.client.grading import comment_bank, grades
+from lms_desktop.client.grading import comment_bank
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -400,7 +402,7 @@ def test_announcements_reach_their_audience_and_track_readers(
 
 async def points_of(session: Session, assignment: int) -> int | None:
     """Return the first student's score, or None if this session cannot decrypt it."""
-    row = (await grades.load_grading_list(session, assignment=assignment)).rows[0]
+    row = (await load_grading_list(session, assignment=assignment)).rows[0]
     return row.saved_grade.points if row.saved_grade is not None else None
 
 
@@ -412,8 +414,8 @@ def test_staff_changes_rotate_the_key_and_recovery_key_can_appoint_staff(teachin
             teaching.colleague,
             await new_assignment(teaching.classroom),
         )
-        row = (await grades.load_grading_list(instructor, assignment=assignment)).rows[0]
-        await grades.save_grade_draft(instructor, assignment=assignment, row=row, points=700, feedback="")
+        row = (await load_grading_list(instructor, assignment=assignment)).rows[0]
+        await save_grade_draft(instructor, assignment=assignment, row=row, points=700, feedback="")
         both = (instructor.person.number, colleague.person.number)
         offered = await staff.list_staff_candidates(instructor, course=classroom.course)
         assert [item.username for item in offered] == [

@@ -23,7 +23,8 @@ from lms_desktop.client.discussions.topics import (
     write_post,
 )
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -298,10 +299,8 @@ async def test_disaster_recovery_restores_posts_edits_and_moderation(classroom: 
         await moderation.set_hidden(staff, assignment=topic, posts=[rude], hidden=True)
         await post(staff, topic, "Good point", number)
         await post(author, topic, "Held")
-        (row,) = (
-            await grades.load_grading_list(staff, assignment=topic, students=[author.person.number])
-        ).rows
-        await grades.save_grade_draft(staff, assignment=topic, row=row, points=700, feedback="")
+        (row,) = (await load_grading_list(staff, assignment=topic, students=[author.person.number])).rows
+        await save_grade_draft(staff, assignment=topic, row=row, points=700, feedback="")
     await wait_for_voters(classroom.school.nodes)
 
     async def restore(before: Session, count: int) -> None:
@@ -318,7 +317,7 @@ async def test_disaster_recovery_restores_posts_edits_and_moderation(classroom: 
     await restore(author, 4)
     await restore(staff, 4)
     staff = await sign_in(classroom.school, staff.person.username)
-    (row,) = (await grades.load_grading_list(staff, assignment=topic, students=[author.person.number])).rows
+    (row,) = (await load_grading_list(staff, assignment=topic, students=[author.person.number])).rows
     assert row.saved_grade is not None
     assert (row.saved_grade.points, row.is_outdated) == (700, False)
     assert row.submission == row.first_post is not None

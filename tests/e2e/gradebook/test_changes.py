@@ -15,9 +15,13 @@ from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.gradebook import changes, editing, settings
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades, rubrics
+from lms_desktop.client.grading import rubrics
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -61,11 +65,11 @@ def test_rescale_is_one_reversible_write_and_covers_grades_that_arrive_later(cla
         staff, work = classroom.instructor, classroom.assignment
         await paste(classroom, "17.99")
         await release(classroom, work)
-        first, stale = (await grades.load_grading_list(staff, assignment=work)).rows
+        first, stale = (await load_grading_list(staff, assignment=work)).rows
         await edit(classroom, work, points=300)
         assert await seen(classroom, work) == (270, 300)
         assert (await load(classroom)).lines[0].cells[0].record == first.grade, "nothing to interrupt"
-        await grades.save_grade_draft(staff, assignment=work, row=stale, points=1000, feedback="")
+        await save_grade_draft(staff, assignment=work, row=stale, points=1000, feedback="")
         await release(classroom, work)
         assert await percents(classroom) == [9000, 5000]
         await paste(classroom, "\n3")
@@ -84,7 +88,7 @@ def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom
     async def grade(title: str, points: int, possible: int) -> None:
         rubric = Rubric((Criterion(1, title, CriterionKind.POINTS, possible),))
         await rubrics.save_rubric(staff, course=classroom.course, assignment=work, rubric=rubric)
-        grading_list = await grades.load_grading_list(staff, assignment=work)
+        grading_list = await load_grading_list(staff, assignment=work)
         assert grading_list.rubric
         await rubrics.save_criterion_scores(
             staff,
@@ -99,7 +103,7 @@ def test_rubric_follows_a_rescale_until_it_is_edited_to_fit(classroom: Classroom
         await grade("Work", 1800, 2000)
         await edit(classroom, work, points=1000)
         assert await seen(classroom, work) == (900, 1000)
-        assert not (await grades.preview_release(staff, assignment=work)).release_count
+        assert not (await preview_release(staff, assignment=work)).release_count
         await grade("Reworded", 1600, 2000)
         assert await seen(classroom, work) == (800, 1000)
         await grade("Reworded", 700, 1000)
@@ -252,8 +256,8 @@ def test_a_correction_after_a_rescale_is_not_scaled_again(classroom: Classroom) 
         await paste(classroom, "18")
         await release(classroom, work)
         await edit(classroom, work, points=1000)
-        row = (await grades.load_grading_list(staff, assignment=work)).rows[0]
-        await grades.regrade(staff, assignment=work, row=row, points=800, feedback="")
+        row = (await load_grading_list(staff, assignment=work)).rows[0]
+        await regrade(staff, assignment=work, row=row, points=800, feedback="")
         assert await seen(classroom, work) == (800, 1000)
 
     asyncio.run(scenario())
@@ -267,13 +271,13 @@ def test_clearing_points_does_not_move_the_feedback_to_a_newer_version(
         staff, mia, work = classroom.instructor, classroom.students[0], classroom.assignment
         if not was_missing:
             await submit_file(mia, work, pdfs.sample(tmp_path))
-        first = (await grades.load_grading_list(staff, assignment=work)).rows[0]
-        await grades.save_grade_draft(staff, assignment=work, row=first, points=0, feedback="See me")
+        first = (await load_grading_list(staff, assignment=work)).rows[0]
+        await save_grade_draft(staff, assignment=work, row=first, points=0, feedback="See me")
         await submit_file(mia, work, pdfs.unique(tmp_path, "second.pdf", 3))
         book = await load(classroom)
         cleared = editing.parse_edit(book, book.lines[0], 0, "")
         assert await editing.save_edits(staff, course=classroom.course, edits=[cleared]) == []
-        row = (await grades.load_grading_list(staff, assignment=work)).rows[0]
+        row = (await load_grading_list(staff, assignment=work)).rows[0]
         assert row.saved_grade is not None
         assert (row.saved_grade.points, row.graded_submission) == (None, first.submission)
 

@@ -17,7 +17,8 @@ from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, 
 from lms_desktop.client.gradebook import editing, grade_transfers, settings
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
@@ -96,7 +97,7 @@ def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroo
                 new.instructor, transfer, in_order(transfer), on_progress=crash
             )
         assert await percents(new, mia) == [9000]
-        (first,) = (await grades.load_grading_list(new.instructor, assignment=new.assignment)).rows
+        (first,) = (await load_grading_list(new.instructor, assignment=new.assignment)).rows
 
         (node,) = classroom.school.nodes
         node.kill()
@@ -106,7 +107,7 @@ def test_interrupted_transfer_resumes_and_the_originals_stay(classroom: Classroo
         transfer = await opened(ines)
         await grade_transfers.accept_offer(ines, transfer, transfer.mapping)
         assert await percents(new, ines) == [7200]  # 18 + 18 of 50
-        (row,) = (await grades.load_grading_list(ines, assignment=new.assignment)).rows
+        (row,) = (await load_grading_list(ines, assignment=new.assignment)).rows
         assert row.released == first.released
         assert row.released_grade is not None
         assert row.released_grade.feedback.startswith("Transferred from")
@@ -309,10 +310,8 @@ def test_former_student_s_grade_can_still_be_entered_and_released(classroom: Cla
         book = await load_gradebook(omar, course=classroom.course, former=True)
         edits = editing.parse_paste(book, "mia\t15", row=0, column=0)
         assert await editing.save_edits(omar, course=classroom.course, edits=edits) == []
-        preview = await grades.preview_release(
-            omar, assignment=classroom.assignment, former=[mia.person.number]
-        )
-        await grades.release_grades(omar, preview=preview)
+        preview = await preview_release(omar, assignment=classroom.assignment, former=[mia.person.number])
+        await release_grades(omar, preview=preview)
         (line,) = (await load_gradebook(mia, course=classroom.course, former=True)).lines
         assert line.percent == 7500
 

@@ -23,8 +23,10 @@ from lms_desktop.client.gradebook.export import GradebookFormat, export_gradeboo
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.reports import create_report
 from lms_desktop.client.gradebook.restoring import preview_restore
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_csv import export_grades, preview_import
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
@@ -60,8 +62,8 @@ async def paste(room: Classroom, text: str, column: int = 0, **options: Any) -> 
 
 
 async def release(room: Classroom, assignment: int) -> None:
-    await grades.release_grades(
-        room.instructor, preview=await grades.preview_release(room.instructor, assignment=assignment)
+    await release_grades(
+        room.instructor, preview=await preview_release(room.instructor, assignment=assignment)
     )
 
 
@@ -107,13 +109,13 @@ def test_interrupted_paste_can_be_repeated_and_keeps_feedback(classroom: Classro
 
     async def scenario() -> None:
         instructor, assignment = classroom.instructor, classroom.assignment
-        row = (await grades.load_grading_list(instructor, assignment=assignment)).rows[0]
-        await grades.save_grade_draft(instructor, assignment=assignment, row=row, points=1, feedback="Good")
+        row = (await load_grading_list(instructor, assignment=assignment)).rows[0]
+        await save_grade_draft(instructor, assignment=assignment, row=row, points=1, feedback="Good")
         await add_column(classroom)
         with pytest.raises(InterruptedError):
             await paste(classroom, "7,5\t1\n8\t2\n", on_progress=crash)
         assert [await paste(classroom, "7,5\t1\n8\t2\n") for _again in range(2)] == [2, 0]
-        saved = (await grades.load_grading_list(instructor, assignment=assignment)).rows[0].saved_grade
+        saved = (await load_grading_list(instructor, assignment=assignment)).rows[0].saved_grade
         assert saved is not None
         assert (saved.points, saved.feedback) == (750, "Good")
         for invalid in ("21\n-1", "=A1\n1,500", "mia\t1\nLarsen, Mia\t2"):

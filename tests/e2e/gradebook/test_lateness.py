@@ -23,7 +23,7 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook import changes
 from lms_desktop.client.gradebook.change_history import load_change_history
 from lms_desktop.client.gradebook.settings import parse_holidays
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper

@@ -24,16 +24,13 @@ from lms_desktop.client.errors import (
 )
 from lms_desktop.client.gradebook.export import export_gradebook
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import (
-    bulk_download,
-    comment_bank,
-    grade_csv,
-    grades,
-    returned_files,
-)
+from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_csv import ImportState
+from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.returned_files import ReturnState
 from lms_desktop.client.people import people
@@ -70,14 +67,14 @@ class GradingFixture:
     def staff(self) -> Session:
         return self.classroom.instructor
 
-    async def rows(self, session: Session | None = None) -> dict[str, grades.GradingRow]:
+    async def rows(self, session: Session | None = None) -> dict[str, GradingRow]:
         """Return the grading rows by username."""
-        grading_list = await grades.load_grading_list(session or self.staff, assignment=self.assignment)
+        grading_list = await load_grading_list(session or self.staff, assignment=self.assignment)
         return {row.username: row for row in grading_list.rows}
 
     async def draft(self, username: str, points: int, session: Session | None = None) -> None:
         row = (await self.rows(session))[username]
-        await grades.save_grade_draft(
+        await save_grade_draft(
             session or self.staff, assignment=self.assignment, row=row, points=points, feedback="-1 & so on"
         )
 
@@ -300,9 +297,7 @@ def test_returned_files_are_hidden_until_release(graders: GradingFixture, tmp_pa
         assert [line.state for line in repeated.lines] == [ReturnState.UNCHANGED]
         await repeated.close()
 
-        await grades.release_grades(
-            staff, preview=await grades.preview_release(staff, assignment=graders.assignment)
-        )
+        await release_grades(staff, preview=await preview_release(staff, assignment=graders.assignment))
         page = await load_assignment_details(student, assignment=graders.assignment)
         assert page.grade is not None
         assert page.grade.content.returned is not None
@@ -421,10 +416,8 @@ def test_concurrent_grades_conflict_until_resolved(graders: GradingFixture) -> N
         first, second, assignment = graders.staff, graders.second, graders.assignment
         seen_by_first = (await graders.rows(first))["long"]
         seen_by_second = (await graders.rows(second))["long"]
-        await grades.save_grade_draft(
-            first, row=seen_by_first, points=700, feedback="mine", assignment=assignment
-        )
-        await grades.save_grade_draft(
+        await save_grade_draft(first, row=seen_by_first, points=700, feedback="mine", assignment=assignment)
+        await save_grade_draft(
             second, row=seen_by_second, points=800, feedback="other", assignment=assignment
         )
         student = seen_by_first.student
@@ -433,16 +426,14 @@ def test_concurrent_grades_conflict_until_resolved(graders: GradingFixture) -> N
         assert conflict is not None
         assert (conflict.theirs.points, conflict.mine.points) == (700, 800)
         row = (await graders.rows(first))["long"]
-        await grades.save_grade_draft(
-            first, row=row, points=750, feedback="mine, typed on", assignment=assignment
-        )
+        await save_grade_draft(first, row=row, points=750, feedback="mine, typed on", assignment=assignment)
         conflict = await find_grade_conflict(second, student=student, assignment=assignment)
         assert conflict is not None, "a further draft must not resolve the conflict"
         assert (conflict.theirs.points, conflict.mine.points) == (750, 800)
         row = (await graders.rows(second))["long"]
         assert row.other_grader_row is not None
         assert row.other_grader_row.author_name == first.person.name
-        await grades.resolve_grade_conflict(
+        await resolve_grade_conflict(
             second, row=row, conflict=conflict, keep_mine=True, assignment=assignment
         )
         assert await find_grade_conflict(second, student=student, assignment=assignment) is None
@@ -457,8 +448,8 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
     async def run() -> None:
         first, second, assignment = graders.staff, graders.second, await new_assignment(graders.classroom)
 
-        async def row(username: str) -> grades.GradingRow:
-            grading_list = (await grades.load_grading_list(first, assignment=assignment)).rows
+        async def row(username: str) -> GradingRow:
+            grading_list = (await load_grading_list(first, assignment=assignment)).rows
             return next(row for row in grading_list if row.username == username)
 
         for username in ("nul", "long"):  # Drafts left by an app crash.
@@ -468,9 +459,7 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
                 first, assignment=assignment, student=student, content=draft, base_grade=None
             )
             assert (await row(username)).latest_grade == GradeContent(800, "an old thought")
-        await grades.save_grade_draft(
-            second, assignment=assignment, row=await row("nul"), points=600, feedback=""
-        )
+        await save_grade_draft(second, assignment=assignment, row=await row("nul"), points=600, feedback="")
         other_machine = Session(
             first.link,
             School(first.cluster_id, first.school, first.zone),
@@ -478,7 +467,7 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
             first.keys,
             graders.classroom.school.folder / "another computer",
         )
-        await grades.save_grade_draft(
+        await save_grade_draft(
             other_machine, assignment=assignment, row=await row("long"), points=700, feedback=""
         )
 
@@ -491,7 +480,7 @@ def test_stale_local_draft_does_not_hide_a_newer_grade(graders: GradingFixture) 
         assert conflict is not None, "the draft must not be lost"
         assert (conflict.theirs.points, conflict.mine.feedback) == (600, "an old thought")
         assert await find_grade_conflict(first, assignment=assignment, student=own.student) is None
-        await grades.resolve_grade_conflict(
+        await resolve_grade_conflict(
             first, assignment=assignment, row=colleagues, conflict=conflict, keep_mine=False
         )
         assert await find_grade_conflict(first, assignment=assignment, student=colleagues.student) is None
@@ -520,14 +509,14 @@ def test_imported_grade_applies_to_the_exported_version(graders: GradingFixture,
         assert notes[absent.person.username] == "Version 1 has since been submitted."
         late = next(line for line in preview.changes if not line.note)
         assert late.student is not None
-        await grades.save_grade_draft(
+        await save_grade_draft(
             graders.second, assignment=assignment, row=late.student, points=100, feedback=""
         )
         ((name, reason),) = await grade_csv.import_grades(staff, preview=preview)
         assert (name, "Someone else" in reason) == (late.name, True), (
             "a conflict must be reported as a failure"
         )
-        rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
+        rows = (await load_grading_list(staff, assignment=assignment)).rows
         assert {row.username for row in rows if row.is_outdated} == set(graders.submitted_files)
 
     asyncio.run(run())
@@ -609,8 +598,7 @@ def test_last_of_concurrent_drafts_by_one_grader_wins(graders: GradingFixture) -
         for scores in ((1, 2), (3, 2)):  # In the second round, the last draft equals the saved grade.
             row = (await graders.rows())["long"]
             drafts = (
-                grades.save_grade_draft(staff, assignment=assignment, row=row, points=n, feedback="")
-                for n in scores
+                save_grade_draft(staff, assignment=assignment, row=row, points=n, feedback="") for n in scores
             )
             await asyncio.gather(*drafts)
             assert await find_grade_conflict(staff, assignment=assignment, student=row.student) is None
@@ -625,7 +613,7 @@ def test_edit_made_while_a_save_is_queued_stays_as_local_draft(graders: GradingF
         row = (await graders.rows())["nul"]
         async with staff.grade_locks[assignment, row.student]:
             save_task = asyncio.create_task(
-                grades.save_grade_draft(staff, assignment=assignment, row=row, points=1, feedback="")
+                save_grade_draft(staff, assignment=assignment, row=row, points=1, feedback="")
             )
             await graders.rows()
             await save_grade_form(
@@ -661,7 +649,7 @@ def test_exempt_student_is_neither_missing_nor_counted(graders: GradingFixture, 
         out = read_csv(await export_gradebook(book, tmp_path / "book.csv"))
         assert "EX" in next(line for line in out if line["username"] == username).values()
         await graders.draft(username, 300)
-        preview = await grades.preview_release(staff, assignment=assignment)
+        preview = await preview_release(staff, assignment=assignment)
         (withheld,) = [line for line in preview.lines if line.row.student == student_ids[0]]
         assert (withheld.will_release, withheld.reason) == (False, "exempt")
         await extensions.set_exemption(

@@ -12,8 +12,11 @@ from lms_desktop.client.courses import course, staff
 from lms_desktop.client.courses.scheme import load_scheme, save_item_rule, store_scheme
 from lms_desktop.client.gradebook import editing
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
+from lms_desktop.client.grading.grading_list import load_grading_list
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.inbox import InboxItem, load_inbox
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -59,8 +62,8 @@ def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
         async def enter(session: Session, step: str) -> None:
             for assignment, (steps, _expected) in cases.items():
                 if step in steps:
-                    row = (await grades.load_grading_list(session, assignment=assignment)).rows[0]
-                    save = grades.regrade if row.released else grades.save_grade_draft
+                    row = (await load_grading_list(session, assignment=assignment)).rows[0]
+                    save = regrade if row.released else save_grade_draft
                     await save(session, assignment=assignment, row=row, points=steps[step], feedback="")
                     if step == "released":
                         await release(classroom, assignment)
@@ -72,14 +75,14 @@ def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
         await enter(classroom.admin, "colleague")
         await enter(await laptop.restart_offline(), "saturday")
         await enter(at_home := await laptop.restart_offline(), "sunday")
-        outdated = [await grades.preview_release(at_home, assignment=assignment) for assignment in cases]
+        outdated = [await preview_release(at_home, assignment=assignment) for assignment in cases]
         await laptop.leave()
         await enter(instructor, "monday")
         await laptop.sync()
 
         outcomes, conflicts = [], {}
         for assignment in cases:
-            line = (await grades.preview_release(instructor, assignment=assignment)).lines[0]
+            line = (await preview_release(instructor, assignment=assignment)).lines[0]
             if conflict := await find_grade_conflict(
                 instructor, assignment=assignment, student=line.row.student
             ):
@@ -94,10 +97,10 @@ def test_last_edit_wins_and_conflicts_with_colleagues_are_reported(
             assert sorted(item.number for item in await conflict_notices(grader)) == sorted(conflicts)
         for assignment, (line, conflict) in conflicts.items():
             assert "conflict" in line.reason
-            assert (await grades.preview_release(classroom.admin, assignment=assignment)).lines[
+            assert (await preview_release(classroom.admin, assignment=assignment)).lines[
                 0
             ].reason == line.reason
-            await grades.resolve_grade_conflict(
+            await resolve_grade_conflict(
                 instructor, assignment=assignment, row=line.row, conflict=conflict, keep_mine=True
             )
         assert [conflict.mine.points for _line, conflict in conflicts.values()] == [9, 6]

@@ -6,7 +6,9 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
@@ -25,22 +27,22 @@ def test_a_grade_written_after_the_preview_is_not_released_by_it(
         )
         await submit_file(student, assignment, pdfs.sample(tmp_path))
 
-        async def arrived() -> grades.GradingRow | None:
-            rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
+        async def arrived() -> GradingRow | None:
+            rows = (await load_grading_list(staff, assignment=assignment)).rows
             return next((row for row in rows if row.current_version is not None), None)
 
-        async def draft(points: int) -> grades.ReleasePreview:
+        async def draft(points: int) -> ReleasePreview:
             row = await eventually(arrived)
-            await grades.save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
-            return await grades.preview_release(staff, assignment=assignment)
+            await save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
+            return await preview_release(staff, assignment=assignment)
 
         stale = await draft(700)
         newer = await draft(100)
         with pytest.raises(CommandRejectedError) as caught:
-            await grades.release_grades(staff, preview=stale)
+            await release_grades(staff, preview=stale)
         assert caught.value.code == Outcome.NOT_CURRENT
         page = await load_assignment_details(student, assignment=assignment)
         assert page.grade is None
-        await grades.release_grades(staff, preview=newer)
+        await release_grades(staff, preview=newer)
 
     asyncio.run(run())

@@ -5,7 +5,10 @@ from pathlib import Path
 
 from lms_desktop.client.encryption import FeedbackFiles
 from lms_desktop.client.files import preflight
-from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading import returned_files
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.grading.grades import get_grade_file
@@ -22,8 +25,8 @@ def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
         await submit_file(student, assignment, pdfs.sample(tmp_path))
         annotated = pdfs.unique(tmp_path, "annotated.pdf", 3)
 
-        async def arrived() -> grades.GradingRow | None:
-            rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
+        async def arrived() -> GradingRow | None:
+            rows = (await load_grading_list(staff, assignment=assignment)).rows
             return next((row for row in rows if row.current_version is not None), None)
 
         row = await eventually(arrived)
@@ -31,10 +34,10 @@ def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
         file = await returned_files.upload_returned_files(
             staff, assignment=assignment, row=row, files=[checked]
         )
-        await grades.save_grade_draft(
+        await save_grade_draft(
             staff, assignment=assignment, row=row, points=1000, feedback="See the file.", returned=file
         )
-        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+        await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
         returned = await eventually(lambda: _returned(student, assignment))
         assert (
             await read_single_file(await returned_files.open_returned_files(student, returned))

@@ -14,9 +14,13 @@ from lms_desktop.client.audit.rejections import load_author_notices
 from lms_desktop.client.courses import copy, course, staff
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades, regrade_requests, rubrics
+from lms_desktop.client.grading import regrade_requests, rubrics
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore
+from lms_desktop.client.grading.grade_drafts import save_grade_draft, save_rescored_drafts
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict, load_grade_history
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.machines.restore import restore_school
@@ -45,8 +49,8 @@ def key(room: Classroom) -> dict[str, Any]:
     return {"course": room.course, "assignment": room.assignment}
 
 
-async def rows(room: Classroom) -> tuple[grades.GradingRow, ...]:
-    return (await grades.load_grading_list(room.instructor, assignment=room.assignment)).rows
+async def rows(room: Classroom) -> tuple[GradingRow, ...]:
+    return (await load_grading_list(room.instructor, assignment=room.assignment)).rows
 
 
 async def gradebook_cells(room: Classroom) -> list[tuple[int | None, int | None, bool]]:
@@ -55,8 +59,8 @@ async def gradebook_cells(room: Classroom) -> list[tuple[int | None, int | None,
 
 
 async def release(room: Classroom) -> None:
-    preview = await grades.preview_release(room.instructor, assignment=room.assignment)
-    await grades.release_grades(room.instructor, preview=preview)
+    preview = await preview_release(room.instructor, assignment=room.assignment)
+    await release_grades(room.instructor, preview=preview)
 
 
 async def released_points(room: Classroom, student: Session) -> int | None:
@@ -137,15 +141,15 @@ def test_two_graders_merge_different_criteria_and_must_settle_the_same_one(
         await apply_items(instructor, second, STRONG, SOURCES)
         await apply_items(tom, second, WEAK)
         assert await gradebook_cells(classroom) == [(1850, None, True), (None, None, True)]
-        merged, disputed = (await grades.preview_release(instructor, assignment=assignment)).lines
+        merged, disputed = (await preview_release(instructor, assignment=assignment)).lines
         assert merged.row.saved_grade is not None
         assert merged.row.saved_grade.feedback == "Good."
         assert (disputed.will_release, disputed.reason) == (False, "graders disagree")
         with pytest.raises(InvalidInputError, match="incomplete"):
-            await grades.regrade(tom, assignment=assignment, row=disputed.row, points=1, feedback="")
+            await regrade(tom, assignment=assignment, row=disputed.row, points=1, feedback="")
         if remove_rubric:
             await rubrics.save_rubric(instructor, rubric=Rubric(), **key(classroom))
-            await grades.save_grade_draft(
+            await save_grade_draft(
                 instructor, assignment=assignment, row=disputed.row, points=1100, feedback=""
             )
         else:
@@ -165,7 +169,7 @@ def test_interrupted_rescoring_is_finished_by_the_next_release(classroom: Classr
         await grade_everyone(classroom)
         await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
         with pytest.raises(InterruptedError):
-            await grades.save_rescored_drafts(
+            await save_rescored_drafts(
                 classroom.instructor, assignment=classroom.assignment, on_progress=interrupt
             )
         assert [row.is_rescored for row in await rows(classroom)] == [False, True]
@@ -182,7 +186,7 @@ def test_grade_that_was_changed_back_is_not_a_draft_in_the_gradebook(classroom: 
         await grade_everyone(classroom)
         for points, feedback, is_draft in ((1300, "", True), (1250, "More", True), (1250, "", False)):
             row = (await rows(classroom))[0]
-            await grades.save_grade_draft(
+            await save_grade_draft(
                 classroom.instructor, assignment=row.assignment, row=row, points=points, feedback=feedback
             )
             assert (await gradebook_cells(classroom))[0] == (points, 1250, is_draft)
@@ -194,7 +198,7 @@ def test_automatic_scores_and_plain_saves_keep_the_other_criteria(classroom: Cla
     async def scenario() -> None:
         session, assignment = classroom.instructor, classroom.assignment
         await grade_everyone(classroom)
-        await grades.save_grade_draft(
+        await save_grade_draft(
             session, assignment=assignment, row=(await rows(classroom))[0], points=1300, feedback=""
         )
         tests = Criterion(9, "Tests", CriterionKind.POINTS, 500)
@@ -351,7 +355,7 @@ def test_a_rubric_edit_does_not_move_a_grade_to_a_newer_version(
         before = (await rows(classroom))[0]
         await submit_file(classroom.students[0], classroom.assignment, WORK)
         await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
-        await grades.save_rescored_drafts(classroom.instructor, assignment=classroom.assignment)
+        await save_rescored_drafts(classroom.instructor, assignment=classroom.assignment)
         after = (await rows(classroom))[0]
         assert after.grade != before.grade
         assert after.graded_submission == before.submission

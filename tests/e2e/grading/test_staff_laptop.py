@@ -7,7 +7,10 @@ from pathlib import Path
 from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
 from lms_desktop.client.courses import announcements, course, versions
 from lms_desktop.client.files import preflight
-from lms_desktop.client.grading import grades, returned_files, rubrics
+from lms_desktop.client.grading import returned_files, rubrics
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import (
@@ -56,15 +59,15 @@ def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp
             node.kill()
         staff = await laptop.restart_offline()
         await eventually(lambda: is_ready(staff))
-        (row,) = (await grades.load_grading_list(staff, assignment=assignment)).rows
-        opened = await grades.open_submission(staff, version=row.versions[0])
+        (row,) = (await load_grading_list(staff, assignment=assignment)).rows
+        opened = await open_submission(staff, version=row.versions[0])
         assert await read_single_file(opened) == essay.read_bytes()
         await rubrics.save_rubric(staff, course=lab.course, assignment=assignment, rubric=RUBRIC)
         await annotate_sample(staff, row)
         returned = await returned_files.upload_returned_files(
             staff, assignment=assignment, row=row, files=[await preflight.inspect_file(marked)]
         )
-        await grades.save_grade_draft(
+        await save_grade_draft(
             staff, assignment=assignment, row=row, points=1500, feedback="", returned=returned
         )
         material = await course.add_material(
@@ -77,7 +80,7 @@ def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp
         assert await load_rubric(staff, course=lab.course, assignment=assignment) == RUBRIC
         await asyncio.gather(*(node.restart() for node in school.nodes))
         await eventually(lambda: is_synced(staff))
-        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
+        await release_grades(staff, preview=await preview_release(staff, assignment=assignment))
         await eventually(lambda: is_synced(staff))
         laptop.node.stop()
 

@@ -17,10 +17,14 @@ from lms_desktop.client.courses import staff
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook import editing
-from lms_desktop.client.grading import bulk_download, grade_csv, grades, returned_files, rubrics
+from lms_desktop.client.grading import bulk_download, grade_csv, returned_files, rubrics
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
+from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
+from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
+from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.programming import autograding as autograding
 from lms_desktop.client.programming.suites import CRITERION_IDS
 from lms_desktop.client.quizzes.attempt import start_attempt
@@ -47,15 +51,13 @@ def room(templates: Templates, tmp_path: Path) -> Iterator[Classroom]:
         yield classroom
 
 
-async def load_row(room: Classroom, session: Session | None = None) -> grades.GradingRow:
-    grading_list = await grades.load_grading_list(session or room.instructor, assignment=room.assignment)
+async def load_row(room: Classroom, session: Session | None = None) -> GradingRow:
+    grading_list = await load_grading_list(session or room.instructor, assignment=room.assignment)
     return grading_list.rows[0]
 
 
-async def save(session: Session, row: grades.GradingRow, points: int, feedback: str = "") -> None:
-    await grades.save_grade_draft(
-        session, assignment=row.assignment, row=row, points=points, feedback=feedback
-    )
+async def save(session: Session, row: GradingRow, points: int, feedback: str = "") -> None:
+    await save_grade_draft(session, assignment=row.assignment, row=row, points=points, feedback=feedback)
 
 
 async def submit(room: Classroom, folder: Path) -> None:
@@ -73,9 +75,9 @@ async def submit_late(room: Classroom, folder: Path) -> None:
 
 
 async def released_total(room: Classroom) -> int | None:
-    preview = await grades.preview_release(room.instructor, assignment=room.assignment)
+    preview = await preview_release(room.instructor, assignment=room.assignment)
     if preview.release_count:
-        await grades.release_grades(room.instructor, preview=preview)
+        await release_grades(room.instructor, preview=preview)
     return (await percents(room))[0]
 
 
@@ -108,7 +110,7 @@ async def by_draft(room: Classroom, _folder: Path) -> None:
 
 async def by_regrade(room: Classroom, _folder: Path) -> None:
     row = await load_row(room)
-    await grades.regrade(room.instructor, assignment=room.assignment, row=row, points=1900, feedback="")
+    await regrade(room.instructor, assignment=room.assignment, row=row, points=1900, feedback="")
 
 
 async def by_clearing_the_cell(room: Classroom, _folder: Path) -> None:
@@ -160,8 +162,8 @@ def test_raising_a_grade_after_a_late_upload_adds_no_deduction(
 def test_staff_choose_the_version_that_counts(room: Classroom, tmp_path: Path) -> None:
     async def choose(index: int) -> None:
         row = await load_row(room)
-        row = grades.choose_version(room.instructor, row, row.versions[index].submission)
-        await grades.regrade(room.instructor, assignment=room.assignment, row=row, points=1800, feedback="")
+        row = choose_version(room.instructor, row, row.versions[index].submission)
+        await regrade(room.instructor, assignment=room.assignment, row=row, points=1800, feedback="")
 
     async def scenario() -> None:
         await submit(room, tmp_path)
@@ -198,7 +200,7 @@ def test_download_has_a_newer_version_until_staff_decline_it(room: Classroom, tm
         await submit(room, tmp_path)
         assert await downloaded("undecided") == ["Version 2"]
         row = await load_row(room)
-        await save(room.instructor, grades.choose_version(room.instructor, row, row.submission), 1800)
+        await save(room.instructor, choose_version(room.instructor, row, row.submission), 1800)
         assert await downloaded("declined") == ["Version 1"]
 
     asyncio.run(scenario())
@@ -211,7 +213,7 @@ def test_version_can_be_chosen_before_every_computer_is_updated(room: Classroom,
         row = await load_row(room)
         with patch.object(room.instructor, "rules_version", 1):
             await save(
-                room.instructor, grades.choose_version(room.instructor, row, row.versions[1].submission), 1800
+                room.instructor, choose_version(room.instructor, row, row.versions[1].submission), 1800
             )
         assert await released_total(room) == 9000
         assert (await load_row(room)).saved_choice.declined is None
@@ -252,7 +254,7 @@ def test_kept_side_of_a_conflict_keeps_its_version(room: Classroom, tmp_path: Pa
         await save(omar, seen, 1900)
         conflict = await find_grade_conflict(omar, assignment=room.assignment, student=seen.student)
         assert conflict is not None
-        await grades.resolve_grade_conflict(
+        await resolve_grade_conflict(
             omar, assignment=room.assignment, row=await load_row(room), conflict=conflict, keep_mine=True
         )
         assert await released_total(room) == 9500
@@ -312,12 +314,12 @@ def test_zero_for_missing_work_waits_until_the_work_is_graded(room: Classroom, t
 def test_zero_is_not_released_if_work_arrives_after_the_preview(room: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         await paste(room, "0")
-        preview = await grades.preview_release(room.instructor, assignment=room.assignment)
+        preview = await preview_release(room.instructor, assignment=room.assignment)
         await submit(room, tmp_path)
         with pytest.raises(CommandRejectedError):
-            await grades.release_grades(room.instructor, preview=preview)
+            await release_grades(room.instructor, preview=preview)
         row = await load_row(room)
-        await save(room.instructor, grades.choose_version(room.instructor, row, row.submission), 0)
+        await save(room.instructor, choose_version(room.instructor, row, row.submission), 0)
         assert await released_total(room) == 0
 
     asyncio.run(scenario())
@@ -362,18 +364,18 @@ def test_zero_entered_offline_is_withheld_once_the_work_has_arrived(
     async def scenario() -> None:
         omar = classroom.instructor
         await paste(classroom, "5\n0")
-        first, _second = (await grades.preview_release(omar, assignment=classroom.assignment)).lines
-        await grades.release_grades(omar, preview=grades.ReleasePreview(classroom.assignment, (first,)))
+        first, _second = (await preview_release(omar, assignment=classroom.assignment)).lines
+        await release_grades(omar, preview=ReleasePreview(classroom.assignment, (first,)))
         await laptop.leave()
         await submit(classroom, tmp_path)
         at_home = await laptop.restart_offline()
         row = await load_row(classroom, at_home)
         with pytest.raises(InvalidInputError, match="offline"):
-            await grades.regrade(at_home, assignment=row.assignment, row=row, points=0, feedback="")
+            await regrade(at_home, assignment=row.assignment, row=row, points=0, feedback="")
         await save(at_home, row, 0)
-        assert not (await grades.preview_release(at_home, assignment=row.assignment)).release_count
+        assert not (await preview_release(at_home, assignment=row.assignment)).release_count
         await laptop.sync()
-        preview = await grades.preview_release(omar, assignment=row.assignment)
+        preview = await preview_release(omar, assignment=row.assignment)
         assert [(line.will_release, line.reason) for line in preview.lines] == [
             (False, "zero, but work has arrived"),
             (True, "not submitted"),

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.submissions import submit
 from lms_desktop.config import PROVISIONING_FILE
@@ -57,9 +57,7 @@ def test_removed_machine_reports_removal_and_syncs_after_rejoining(tmp_path: Pat
         await eventually(lambda: has_rejoined(first))
 
         async def is_committed() -> bool:
-            (row,) = (
-                await grades.load_grading_list(classroom.instructor, assignment=classroom.assignment)
-            ).rows
+            (row,) = (await load_grading_list(classroom.instructor, assignment=classroom.assignment)).rows
             return bool(row.versions)
 
         await eventually(is_committed)

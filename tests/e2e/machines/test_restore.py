@@ -15,7 +15,9 @@ from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.machines import backup, machines, restore, setup
 from lms_desktop.client.machines.setup import SetupStage
@@ -87,16 +89,16 @@ async def submit_and_save_receipt(student: Session, assignment: int, file: Path,
 
 
 async def grade_and_release(classroom: Classroom, assignment: int, points: int) -> None:
-    grading_list = await grades.load_grading_list(classroom.instructor, assignment=assignment)
-    await grades.save_grade_draft(
+    grading_list = await load_grading_list(classroom.instructor, assignment=assignment)
+    await save_grade_draft(
         classroom.instructor,
         assignment=assignment,
         row=grading_list.rows[0],
         points=points,
         feedback="Well argued.",
     )
-    preview = await grades.preview_release(classroom.instructor, assignment=assignment)
-    await grades.release_grades(classroom.instructor, preview=preview)
+    preview = await preview_release(classroom.instructor, assignment=assignment)
+    await release_grades(classroom.instructor, preview=preview)
 
 
 def test_machine_from_an_earlier_epoch_raises_an_alarm_and_can_rejoin(tmp_path: Path) -> None:
@@ -260,8 +262,8 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
         classroom.instructor = await signin.sign_in(
             e.link, username="omar", passphrase=passphrases["omar"], user_data=e.user_data
         )
-        grading_list = await grades.load_grading_list(classroom.instructor, assignment=classroom.assignment)
-        work = await grades.open_submission(classroom.instructor, version=grading_list.rows[0].versions[0])
+        grading_list = await load_grading_list(classroom.instructor, assignment=classroom.assignment)
+        work = await open_submission(classroom.instructor, version=grading_list.rows[0].versions[0])
         assert await read_single_file(work) == submissions[classroom.assignment][0].read_bytes(), (
             "staff open it on a machine that joined"
         )

@@ -14,7 +14,8 @@ from lms_desktop.client.courses.audience import assign_to
 from lms_desktop.client.discussions.topics import write_post
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.import_export.exporter import export_course
 from lms_desktop.client.inbox import InboxKind, load_inbox
@@ -64,8 +65,8 @@ def test_only_students_who_still_have_to_submit_are_preselected(classroom: Class
         await extensions.set_exemption(
             instructor, assignment=excused, students=[first], exempt=True, reason=""
         )
-        row = (await grades.load_grading_list(instructor, assignment=excused)).rows[1]
-        await grades.save_grade_draft(instructor, assignment=excused, row=row, points=500, feedback="")
+        row = (await load_grading_list(instructor, assignment=excused)).rows[1]
+        await save_grade_draft(instructor, assignment=excused, row=row, points=500, feedback="")
         assert await listed(excused) == [(first, False, "exempt"), (second, False, "already graded")]
 
         selective = await new_assignment(classroom)

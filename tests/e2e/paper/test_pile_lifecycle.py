@@ -14,7 +14,8 @@ from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import archive_course, enrol, get_assignment, unenrol
 from lms_desktop.client.courses.staff import set_staff
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.paper import arranging
@@ -182,12 +183,12 @@ async def test_a_student_without_keys_gets_their_script_with_their_grade(room: P
     pile = await arranging.assign_pages(teacher, pile, pages, noor)
     await arranging.confirm_scripts(teacher, pile)
     row = await grading_row(teacher, room.assignment, "Noor Haddad")
-    await grades.save_grade_draft(teacher, assignment=room.assignment, row=row, points=100, feedback="")
+    await save_grade_draft(teacher, assignment=room.assignment, row=row, points=100, feedback="")
 
     student = await school.first_sign_in(school.nodes[0], invitation)
     assert await room.seen_by(student) is None
-    preview = await grades.preview_release(teacher, assignment=room.assignment)
-    await grades.release_grades(teacher, preview=preview)
+    preview = await preview_release(teacher, assignment=room.assignment)
+    await release_grades(teacher, preview=preview)
     await settle_outbox(teacher)
     assert await room.seen_by(student) == pages
 

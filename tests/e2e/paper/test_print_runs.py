@@ -22,7 +22,7 @@ from lms_desktop.client.coursework.printing import (
 )
 from lms_desktop.client.coursework.unpublishing import unpublish_quiz
 from lms_desktop.client.encryption import GradeContent
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.paper.arranging import confirm_scripts
 from lms_desktop.client.paper.importing import import_scans

@@ -11,8 +11,12 @@ from lms_desktop.assessment.paper.layout import BubbleGroup, PageCode
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.coursework.printing import PrintChoices, load_print_source, prepare_run, store_run
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.grading import grades, quiz_scoring
+from lms_desktop.client.grading import quiz_scoring
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.importing import import_scans
 from lms_desktop.client.records import load_records
@@ -70,7 +74,7 @@ class PrintedQuiz(PaperRoom):
         pile = await arranging.assign_pages(self.teacher, pile, mias, self.yusuf)
         await arranging.confirm_scripts(self.teacher, pile)
 
-    async def row(self, student: int) -> grades.GradingRow:
+    async def row(self, student: int) -> GradingRow:
         return await script_grading.grading_row(self.teacher, self.assignment, student)
 
     async def points(self) -> list[int | None]:
@@ -107,7 +111,7 @@ async def test_a_swap_after_release_withdraws_results_until_they_are_scored_agai
     assert not await quiz.has_review(mia)
     row = await quiz.row(quiz.mia)
     assert row.is_script_changed_since_release
-    await grades.regrade(quiz.teacher, assignment=quiz.assignment, row=row, points=before[0], feedback="")
+    await regrade(quiz.teacher, assignment=quiz.assignment, row=row, points=before[0], feedback="")
     assert not await quiz.has_review(mia)
 
     await quiz.score()
@@ -125,14 +129,14 @@ async def test_a_swap_keeps_no_total_and_questions_the_feedback(classroom: Class
     quiz = await scored_quiz(classroom, tmp_path)
     before = await quiz.points()
     row = await quiz.row(quiz.mia)
-    await grades.save_grade_draft(
+    await save_grade_draft(
         quiz.teacher, assignment=quiz.assignment, row=row, points=before[0], feedback="See me about this"
     )
     await quiz.swap()
     with patch.object(quiz_scoring, "read_review", side_effect=NodeRequestError("offline", "Offline")):
         await quiz.score()
     assert await quiz.points() == before[::-1]
-    preview = await grades.preview_release(quiz.teacher, assignment=quiz.assignment)
+    preview = await preview_release(quiz.teacher, assignment=quiz.assignment)
     assert [line.needs_check for line in preview.lines] == [True, False]
 
 

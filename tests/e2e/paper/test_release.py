@@ -10,8 +10,9 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import settle_outbox
 from lms_desktop.client.courses.course import enrol
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.annotation_store import AnnotationStore
+from lms_desktop.client.grading.grade_release import ReleasePreview, preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.script_download import download_scripts
 from lms_desktop.client.grading.script_release import ScriptRelease, release_scripts
@@ -42,7 +43,7 @@ from tests.support.scripts import give_script
 class GradingRoom(PaperRoom):
     """Its methods act as `teacher`, and concern Mia unless they take a student."""
 
-    async def row(self) -> grades.GradingRow:
+    async def row(self) -> GradingRow:
         return await script_grading.grading_row(self.teacher, self.assignment, self.mia)
 
     async def grade(self, points: int = 1500, student: int = 0) -> None:
@@ -51,8 +52,8 @@ class GradingRoom(PaperRoom):
     async def annotate(self, page: int, text: str) -> None:
         await script_grading.annotate(self.teacher, self.assignment, self.mia, page, text)
 
-    async def preview(self) -> grades.ReleasePreview:
-        return await grades.preview_release(self.teacher, assignment=self.assignment)
+    async def preview(self) -> ReleasePreview:
+        return await preview_release(self.teacher, assignment=self.assignment)
 
     async def release(self) -> None:
         await script_grading.release_all(self.teacher, self.assignment)
@@ -84,7 +85,7 @@ async def test_a_release_gives_only_the_selected_student_their_current_pages(roo
     stale = await room.preview()
     await arranging.assign_pages(room.teacher, pile, [misassigned], room.yusuf)
     with pytest.raises(InvalidInputError, match="has just changed"):
-        await grades.release_grades(room.teacher, preview=stale)
+        await release_grades(room.teacher, preview=stale)
     assert (await room.row()).released is None
     assert await room.visible() == (None, [])
 
@@ -93,7 +94,7 @@ async def test_a_release_gives_only_the_selected_student_their_current_pages(roo
         (True, "script changed · annotations on removed pages"),
         (True, "script changed"),
     ]
-    await grades.release_grades(room.teacher, preview=preview.only_for({room.mia}))
+    await release_grades(room.teacher, preview=preview.only_for({room.mia}))
     await AnnotationStore(room.teacher, room.assignment).load(room.mia)
     assert await room.visible() == ([own], ["Good"])
     assert await room.visible(1) == (None, [])
@@ -124,7 +125,7 @@ async def test_a_rescan_waits_until_the_same_grade_is_released_again(room: Gradi
 
     preview = await room.preview()
     assert (preview.lines[0].needs_check, preview.lines[0].reason) == (True, "script changed")
-    await grades.release_grades(room.teacher, preview=preview)
+    await release_grades(room.teacher, preview=preview)
     assert await room.visible() == ([first, rescan], ["Now legible", "Units?"])
     details = await load_assignment_details(room.classroom.students[0], assignment=room.assignment)
     assert details.grade is not None
@@ -174,7 +175,7 @@ async def test_the_preview_warns_of_unconfirmed_missing_and_unassigned_pages(roo
 async def test_nodes_release_no_script_before_its_grade(room: GradingRoom) -> None:
     await room.confirm_both()
     await room.grade()
-    grading_list = await grades.load_grading_list(room.teacher, assignment=room.assignment)
+    grading_list = await load_grading_list(room.teacher, assignment=room.assignment)
     row = grading_list.rows[0]
     release = ScriptRelease(row.student, row.name, row.script, row.grade or 0)
     with pytest.raises(CommandRejectedError) as caught:

@@ -16,7 +16,9 @@ from lms_desktop.assessment.types.base import Evaluation
 from lms_desktop.assessment.types.single_choice import SingleChoice
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.response_sources import UnscoredReason
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -56,11 +58,11 @@ class PaperQuiz:
     mia: int
     yusuf: int
 
-    async def row(self, student: int) -> grades.GradingRow:
+    async def row(self, student: int) -> GradingRow:
         """Score the quiz, and return a student's grades."""
         assert await self.scorer.score()
         assignment = self.quiz.assignment
-        return (await grades.load_grading_list(self.staff, assignment=assignment, students=[student])).rows[0]
+        return (await load_grading_list(self.staff, assignment=assignment, students=[student])).rows[0]
 
     async def draft(self, student: int) -> int | None:
         grade = (await self.row(student)).saved_grade
@@ -75,8 +77,8 @@ class PaperQuiz:
         return script
 
     async def release(self) -> None:
-        preview = await grades.preview_release(self.staff, assignment=self.quiz.assignment)
-        await grades.release_grades(self.staff, preview=preview)
+        preview = await preview_release(self.staff, assignment=self.quiz.assignment)
+        await release_grades(self.staff, preview=preview)
         await eventually(self._has_synced)
 
     async def _has_synced(self) -> bool:
@@ -108,7 +110,7 @@ def test_a_grade_has_no_total_until_people_have_decided(classroom: Classroom) ->
         test = await set_quiz(classroom)
         student = classroom.students[0]
         row = await test.row(test.mia)
-        await grades.save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
+        await save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
         await scan_script(test.staff, test.quiz, test.mia, RIGHT, unclear=[CHOICE])
         await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
         assert await test.draft(test.mia) is None
@@ -156,7 +158,7 @@ def test_a_script_that_moves_takes_its_score_and_results_away(classroom: Classro
         assert await test.draft(test.yusuf) is None
         assert await test.draft(test.mia) is None
         row = await test.row(test.mia)
-        await grades.save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
+        await save_grade_draft(test.staff, assignment=row.assignment, row=row, points=0, feedback="")
         assert await test.draft(test.mia) == 0
         await test.release()
         with pytest.raises(InvalidInputError, match="not available"):
@@ -183,9 +185,9 @@ def test_a_release_warns_of_the_answers_until_everyone_has_sat_the_test(classroo
         assignment = test.quiz.assignment
         await test.grade_mia()
         await store_script(test.staff, test.quiz, test.yusuf, Script(is_absent=True))
-        assert (await grades.preview_release(test.staff, assignment=assignment)).shows_answers_early
+        assert (await preview_release(test.staff, assignment=assignment)).shows_answers_early
         await scan_script(test.staff, test.quiz, test.yusuf, RIGHT)
-        assert not (await grades.preview_release(test.staff, assignment=assignment)).shows_answers_early
+        assert not (await preview_release(test.staff, assignment=assignment)).shows_answers_early
 
     asyncio.run(run())
 

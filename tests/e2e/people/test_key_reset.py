@@ -6,9 +6,12 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client.errors import CannotDecryptError, SignedOutError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -20,16 +23,16 @@ from tests.support.polling import eventually
 async def grade(classroom: Classroom, assignment: int, points: int, *, version: int) -> None:
     """Wait for `version` to replicate, then grade it and release the grade."""
 
-    async def arrived() -> grades.GradingRow | None:
-        (row,) = (await grades.load_grading_list(classroom.instructor, assignment=assignment)).rows
+    async def arrived() -> GradingRow | None:
+        (row,) = (await load_grading_list(classroom.instructor, assignment=assignment)).rows
         return row if len(row.versions) == version else None
 
     row = await eventually(arrived)
-    save = grades.regrade if row.released_grade is not None else grades.save_grade_draft
+    save = regrade if row.released_grade is not None else save_grade_draft
     await save(classroom.instructor, assignment=assignment, row=row, points=points, feedback="Well done.")
     if row.released_grade is None:
-        preview = await grades.preview_release(classroom.instructor, assignment=assignment)
-        await grades.release_grades(classroom.instructor, preview=preview)
+        preview = await preview_release(classroom.instructor, assignment=assignment)
+        await release_grades(classroom.instructor, preview=preview)
 
 
 def test_student_with_new_keys_can_submit_and_read_new_grades(lab: Classroom, tmp_path: Path) -> None:

@@ -8,7 +8,9 @@ import pytest
 from lms_desktop.client import dashboard
 from lms_desktop.client.courses import course, extensions, staff
 from lms_desktop.client.errors import CannotDecryptError, SignInError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.messages import threads
@@ -36,11 +38,11 @@ pytestmark = pytest.mark.slow
 
 async def grade(session: Session, assignment: int, points: int, *, release: bool) -> None:
     """Grade the only student, and optionally release the grade."""
-    row = (await grades.load_grading_list(session, assignment=assignment)).rows[0]
-    await grades.save_grade_draft(session, assignment=assignment, row=row, points=points, feedback="As said.")
+    row = (await load_grading_list(session, assignment=assignment)).rows[0]
+    await save_grade_draft(session, assignment=assignment, row=row, points=points, feedback="As said.")
     if release:
-        preview = await grades.preview_release(session, assignment=assignment)
-        await grades.release_grades(session, preview=preview)
+        preview = await preview_release(session, assignment=assignment)
+        await release_grades(session, preview=preview)
 
 
 async def add_colleague(classroom: Classroom) -> Session:
@@ -154,9 +156,7 @@ def test_reinvited_student_regains_earlier_items_after_rewrap(
             thread = await threads.load_thread(student, question=question.record_id)
             assert [post.text for post in thread.posts] == ["Why does it end?", "It halves."]
 
-            await grades.release_grades(
-                colleague, preview=await grades.preview_release(colleague, assignment=drafted)
-            )
+            await release_grades(colleague, preview=await preview_release(colleague, assignment=drafted))
 
             async def is_released() -> bool:
                 points = {line.assignment: line.content.points for line in await load_own_grades(student)}

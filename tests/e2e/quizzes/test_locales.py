@@ -19,7 +19,8 @@ from lms_desktop.client.courses.course import edit_course, get_course
 from lms_desktop.client.gradebook.editing import parse_edit
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.locale_change import preview_rereading
-from lms_desktop.client.grading import grade_csv, grades
+from lms_desktop.client.grading import grade_csv
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.machines.restore import restore_school
 from lms_desktop.client.people.people import reinvite
@@ -191,9 +192,7 @@ def test_grades_exported_in_any_language_are_imported_unchanged(classroom: Class
 
     async def scenario() -> None:
         row = await grading_row(staff, assignment)
-        await grades.save_grade_draft(
-            staff, assignment=assignment, row=row, points=725, feedback="جيد، 3 / 5; अच्छा"
-        )
+        await save_grade_draft(staff, assignment=assignment, row=row, points=725, feedback="جيد، 3 / 5; अच्छा")
         for language in i18n.available_languages():
             i18n.set_language(language)
             path = await grade_csv.export_grades(staff, assignment=assignment, path=tmp_path / "grades.csv")

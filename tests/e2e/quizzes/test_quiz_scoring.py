@@ -12,7 +12,7 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.batch import BatchWrite, send_all
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading import response_sources
-from lms_desktop.client.grading.grades import preview_release, release_grades
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people

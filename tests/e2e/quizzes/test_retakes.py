@@ -14,7 +14,8 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import copy, course
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.errors import CommandRejectedError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.resubmission import return_for_resubmission, withdraw_resubmission
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -52,9 +53,9 @@ async def take(student: Session, quiz: QuizRow, *values: str) -> QuizAttempt:
     return attempt
 
 
-async def scored_row(room: Classroom, quiz: QuizRow) -> grades.GradingRow:
+async def scored_row(room: Classroom, quiz: QuizRow) -> GradingRow:
     assert await QuizScorer(room.instructor, quiz.assignment).score()
-    rows = (await grades.load_grading_list(room.instructor, assignment=quiz.assignment)).rows
+    rows = (await load_grading_list(room.instructor, assignment=quiz.assignment)).rows
     return next(row for row in rows if row.versions)
 
 
@@ -84,9 +85,7 @@ def test_returned_quiz_gives_one_attempt_and_hides_the_key_until_then(classroom:
             await take(student, quiz)
         row = await scored_row(classroom, quiz)
         assert [grade and grade.points for grade in (row.released_grade, row.saved_grade)] == [0, 200]
-        await grades.release_grades(
-            staff, preview=await grades.preview_release(staff, assignment=quiz.assignment)
-        )
+        await release_grades(staff, preview=await preview_release(staff, assignment=quiz.assignment))
         await eventually(lambda: can_read(b"SECRET"))
         await return_quiz(classroom, quiz)
         await withdraw_resubmission(staff, row=row)
@@ -238,12 +237,12 @@ def test_release_to_one_student_keeps_the_answer_key_from_the_others(classroom: 
         quiz = await open_exam(staff, classroom.course, key=sample_quiz("short_answer"))
         await take(chosen, quiz, "Porto")
         await scored_row(classroom, quiz)
-        assert (await grades.preview_release(staff, assignment=quiz.assignment)).shows_answers_early
+        assert (await preview_release(staff, assignment=quiz.assignment)).shows_answers_early
         await take(other, quiz, "Porto")
         await scored_row(classroom, quiz)
-        preview = await grades.preview_release(staff, assignment=quiz.assignment)
+        preview = await preview_release(staff, assignment=quiz.assignment)
         assert (preview.release_count, preview.shows_answers_early) == (2, False)
-        await grades.release_grades(staff, preview=preview.only_for({chosen.person.number}))
+        await release_grades(staff, preview=preview.only_for({chosen.person.number}))
         await eventually(lambda: can_read_key(chosen))
         rows = await staff.query(
             list_records, QuizReview.TYPE, staff.person.number, classroom.course, quiz.assignment
@@ -253,7 +252,7 @@ def test_release_to_one_student_keeps_the_answer_key_from_the_others(classroom: 
             other.person.number: False,
         }
         assert not await can_read_key(other)
-        remaining = await grades.preview_release(staff, assignment=quiz.assignment)
+        remaining = await preview_release(staff, assignment=quiz.assignment)
         assert [line.row.student for line in remaining.lines if line.will_release] == [other.person.number]
 
     asyncio.run(run())

@@ -11,19 +11,15 @@ from lms_desktop.client.courses import announcements, course, drafts
 from lms_desktop.client.courses.images import read_image
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, PostContent, QuestionContent
-from lms_desktop.client.grading import comment_bank, grades, returned_files
+from lms_desktop.client.grading import comment_bank, returned_files
 from lms_desktop.client.grading.grade_revisions import load_grade_history
+from lms_desktop.client.grading.grading_list import open_submission
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import lost_changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import STUDENTS, DemoSchool, wait_for_voters
-from lms_desktop.school.audit.audit import (
-    AuditFilter,
-    Purge,
-    list_audit_entries,
-    list_name_entries,
-)
+from lms_desktop.school.audit.audit import AuditFilter, Purge, list_audit_entries, list_name_entries
 from lms_desktop.school.courses.announcements import Announcement
 from lms_desktop.school.courses.courses import CourseEnrol, CourseUnenrol, list_members
 from lms_desktop.school.courses.drafts import DraftSave
@@ -90,7 +86,7 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     row = await grading_row(staff, lost.assignment)
     assert len(row.versions) == 2
     (current,) = (version for version in row.versions if version.submission == row.submission)
-    assert await read_single_file(await grades.open_submission(staff, version=current)) == ESSAY
+    assert await read_single_file(await open_submission(staff, version=current)) == ESSAY
     (grade,) = await load_grade_history(student, assignment=lost.assignment, student=row.student)
     assert (grade.value.points, grade.value.feedback) == (1750, "Well argued")
     assert grade.value.returned is not None

@@ -4,11 +4,13 @@ from lms_desktop.client import dashboard
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list, open_submission
 from lms_desktop.client.grading.own_grades import load_own_grades
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import (
     ReleasedGrade,
@@ -38,13 +40,13 @@ async def grade(scenario: ScenarioState) -> None:
     machine = scenario.machines["C"]
     scenario.sessions.pop(MIA).sign_out()
     instructor = await scenario.sign_in(INSTRUCTOR.username, machine)
-    grading_list = await grades.load_grading_list(instructor, assignment=scenario.assignment)
+    grading_list = await load_grading_list(instructor, assignment=scenario.assignment)
     rows = {row.username: row for row in grading_list.rows}
     submitters = {username for username, row in rows.items() if row.versions}
     expect(set(rows) == set(GRADES), "The grading grading_list does not list the three students.")
     expect(submitters == {MIA, YUSUF}, f"Unexpected submitters: {sorted(submitters)}.")
     for username in (MIA, YUSUF):
-        submission = await grades.open_submission(instructor, version=rows[username].versions[0])
+        submission = await open_submission(instructor, version=rows[username].versions[0])
         expect(
             await read_single_file(submission) == scenario.submitted_files[username].read_bytes(),
             "The decrypted file differs from the submitted file.",
@@ -60,9 +62,9 @@ async def grade(scenario: ScenarioState) -> None:
         await _check_draft_hidden(student, scenario.assignment)
     await _student_cannot_release(students[ZOFIA], scenario.assignment, instructor)
 
-    preview = await grades.preview_release(instructor, assignment=scenario.assignment)
+    preview = await preview_release(instructor, assignment=scenario.assignment)
     expect(
-        preview.release_count == 3 and preview.withheld_count == 0,
+        preview.release_count == len(preview.lines) == 3,
         "The preview does not release three grades.",
     )
     previewed = [(line.row.name, line.row.saved_grade) for line in preview.lines]
@@ -71,7 +73,7 @@ async def grade(scenario: ScenarioState) -> None:
         shown == {rows[username].name: GRADES[username] for username in rows},
         "The preview shows other grades.",
     )
-    await grades.release_grades(instructor, preview=preview)
+    await release_grades(instructor, preview=preview)
     for username, student in students.items():
         await _check_grade_visible(student, scenario.assignment, *GRADES[username])
     await _check_progress(students[MIA], students[ZOFIA])
@@ -80,7 +82,7 @@ async def grade(scenario: ScenarioState) -> None:
 
 async def _check_maximum_enforced(instructor: Session, assignment: int, row: GradingRow) -> None:
     try:
-        await grades.save_grade_draft(
+        await save_grade_draft(
             instructor, assignment=assignment, row=row, points=POINTS + 1, feedback="Too good."
         )
     except InvalidInputError:
@@ -97,9 +99,7 @@ async def _draft(instructor: Session, assignment: int, rows: dict[str, GradingRo
         )
         local = (await _row(instructor, assignment, username)).latest_grade
         expect(local is not None and local.feedback == feedback[:10], "A typed draft was not kept.")
-        await grades.save_grade_draft(
-            instructor, assignment=assignment, row=row, points=points, feedback=feedback
-        )
+        await save_grade_draft(instructor, assignment=assignment, row=row, points=points, feedback=feedback)
 
         async def saved(username: str = username) -> bool:
             now = await _row(instructor, assignment, username)
@@ -109,7 +109,7 @@ async def _draft(instructor: Session, assignment: int, rows: dict[str, GradingRo
 
 
 async def _row(instructor: Session, assignment: int, username: str) -> GradingRow:
-    grading_list = await grades.load_grading_list(instructor, assignment=assignment)
+    grading_list = await load_grading_list(instructor, assignment=assignment)
     return next(row for row in grading_list.rows if row.username == username)
 
 
@@ -171,7 +171,7 @@ async def _check_progress(mia: Session, zofia: Session) -> None:
 async def _regrade(instructor: Session, student: Session, assignment: int) -> None:
     row = await _row(instructor, assignment, YUSUF)
     points, feedback = REGRADED
-    await grades.regrade(instructor, assignment=assignment, row=row, points=points, feedback=feedback)
+    await regrade(instructor, assignment=assignment, row=row, points=points, feedback=feedback)
     await _check_grade_visible(student, assignment, points, feedback)
     for session in (instructor, student):
         entries = await load_grade_history(session, assignment=assignment, student=student.person.number)
@@ -184,4 +184,4 @@ async def _regrade(instructor: Session, student: Session, assignment: int) -> No
 
 
 async def _course(instructor: Session, assignment: int) -> int:
-    return (await grades.load_grading_list(instructor, assignment=assignment)).row.course
+    return (await load_grading_list(instructor, assignment=assignment)).row.course

@@ -5,7 +5,7 @@ import hashlib
 from functools import partial
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.messages import threads
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -47,7 +47,7 @@ async def kill_all(scenario: ScenarioState) -> None:
 
 async def _check_records(scenario: ScenarioState) -> None:
     instructor = await scenario.sign_in(INSTRUCTOR.username, scenario.machines["A"])
-    grading_list = await grades.load_grading_list(instructor, assignment=scenario.assignment)
+    grading_list = await load_grading_list(instructor, assignment=scenario.assignment)
     counts = {row.username: len(row.versions) for row in grading_list.rows}
     expect(counts == {MIA: 2, YUSUF: 1, ZOFIA: 0}, f"The submissions are not what they were: {counts}.")
     expected = {**GRADES, YUSUF: REGRADED}

@@ -13,7 +13,8 @@ from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses import course, extensions, staff
 from lms_desktop.client.gradebook.loading import GradebookLoader, load_gradebook
 from lms_desktop.client.gradebook.settings import save_manual_column
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.people import people
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Role, Session
@@ -102,9 +103,9 @@ async def test_update_reloads_only_what_changed_even_after_a_cancellation(
 
     monkeypatch.setattr(GradebookLoader, "load_lines", record)
     row = next(
-        row for row in (await grades.load_grading_list(teacher, assignment=work)).rows if row.student == first
+        row for row in (await load_grading_list(teacher, assignment=work)).rows if row.student == first
     )
-    await grades.save_grade_draft(teacher, assignment=work, row=row, points=1000, feedback="")
+    await save_grade_draft(teacher, assignment=work, row=row, points=1000, feedback="")
     tracker.note_changes(ChangeSet([ChangeScope(Changes.GRADES, classroom.course, work, first)]))
     with pytest.raises(asyncio.CancelledError):
         await tracker.update()

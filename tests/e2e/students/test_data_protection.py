@@ -24,7 +24,10 @@ from lms_desktop.client.errors import (
     NodeUnreachableError,
 )
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading import returned_files
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.messages.threads import ask_instructor
 from lms_desktop.client.people import people
 from lms_desktop.client.personal_data.export import export_student_data
@@ -56,10 +59,8 @@ async def test_each_role_exports_only_what_it_can_read(classroom: Classroom, tmp
     first, second = await hand_in(classroom)
     teacher = classroom.instructor
     work = classroom.assignment
-    for row in (await grades.load_grading_list(teacher, assignment=work)).rows:
-        await grades.save_grade_draft(
-            teacher, assignment=work, row=row, points=100, feedback=f"Draft {row.student}"
-        )
+    for row in (await load_grading_list(teacher, assignment=work)).rows:
+        await save_grade_draft(teacher, assignment=work, row=row, points=100, feedback=f"Draft {row.student}")
         await extensions.set_exemption(
             teacher, assignment=work, students=[row.student], exempt=True, reason=f"Reason {row.student}"
         )
@@ -122,18 +123,14 @@ async def test_a_file_that_was_returned_by_mistake_is_left_out(classroom: Classr
     for text, is_released in (("Work of a classmate", True), ("Own work", True), ("Second look", False)):
         path = tmp_path / f"{text}.txt"
         path.write_text(text)
-        rows = (await grades.load_grading_list(teacher, assignment=work)).rows
+        rows = (await load_grading_list(teacher, assignment=work)).rows
         row = next(row for row in rows if row.student == first)
         files = await returned_files.upload_returned_files(
             teacher, assignment=work, row=row, files=await drafts.validate_files([path])
         )
-        await grades.save_grade_draft(
-            teacher, assignment=work, row=row, points=100, feedback="", returned=files
-        )
+        await save_grade_draft(teacher, assignment=work, row=row, points=100, feedback="", returned=files)
         if is_released:
-            await grades.release_grades(
-                teacher, preview=await grades.preview_release(teacher, assignment=work)
-            )
+            await release_grades(teacher, preview=await preview_release(teacher, assignment=work))
     for user in (classroom.students[0], teacher):
         archive = await export_archive(user, first, tmp_path)
         assert "Work of a classmate" not in archive

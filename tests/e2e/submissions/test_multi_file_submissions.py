@@ -8,8 +8,9 @@ import pytest
 from lms_desktop.cli import verify
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
-from lms_desktop.client.grading import bulk_download, grades, returned_files
+from lms_desktop.client.grading import bulk_download, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -107,7 +108,7 @@ def test_project_is_downloaded_annotated_and_returned_with_original_names(
             prepared = await submit.prepare_submission(student, assignment=assignment, paths=[own / "game"])
             assert prepared.unmodified_starter_files == ("game/data/level.bin",)
             await submit_and_open(student, assignment, prepared)
-        grading_list = await grades.load_grading_list(staff, assignment=assignment)
+        grading_list = await load_grading_list(staff, assignment=assignment)
         index = DuplicateIndex(grading_list)
         first, second = (row for row in grading_list.rows if row.current_version is not None)
         duplicates = {duplicate.own.name: duplicate.others for duplicate in index.find_duplicates(first)}
@@ -132,7 +133,7 @@ def test_project_is_downloaded_annotated_and_returned_with_original_names(
         await preview.close()
         row = next(
             row
-            for row in (await grades.load_grading_list(staff, assignment=assignment)).rows
+            for row in (await load_grading_list(staff, assignment=assignment)).rows
             if row.student == first.student
         )
         assert row.saved_grade is not None

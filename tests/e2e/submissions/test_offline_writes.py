@@ -11,7 +11,8 @@ import pytest
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.submission_list import load_submission_list
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.machines import machines
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
@@ -103,9 +104,9 @@ def test_last_of_one_users_offline_edits_wins(lab: Classroom) -> None:
             assert (batch.pending_count, exemption.pending_count) == (1, 1)
         instructor = staff
         for points in (500, 600):
-            (row,) = (await grades.load_grading_list(instructor, assignment=assignment)).rows
+            (row,) = (await load_grading_list(instructor, assignment=assignment)).rows
             assert (row.latest_grade and row.latest_grade.points) == (None if points == 500 else 500)
-            sent = await grades.save_grade_draft(
+            sent = await save_grade_draft(
                 instructor, assignment=assignment, row=row, points=points, feedback=""
             )
             assert sent is not None
@@ -130,7 +131,7 @@ def test_last_of_one_users_offline_edits_wins(lab: Classroom) -> None:
         assert sent is not None
         item = await instructor.wait_for_state(sent.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
         assert item.state is ItemState.ACCEPTED
-        (row,) = (await grades.load_grading_list(instructor, assignment=assignment)).rows
+        (row,) = (await load_grading_list(instructor, assignment=assignment)).rows
         assert row.latest_grade is not None
         assert row.latest_grade.points == 600, "the later draft must win regardless of commit order"
 
@@ -195,7 +196,7 @@ def test_pending_submission_can_be_cancelled(lab: Classroom, tmp_path: Path) -> 
         assert resubmitted.state in (ItemState.ACCEPTED, ItemState.DURABLE)
         page = await load_assignment_details(student, assignment=assignment)
         assert [version.client_session for version in page.versions] == [resubmitted.client_session]
-        rows = (await grades.load_grading_list(lab.instructor, assignment=assignment)).rows
+        rows = (await load_grading_list(lab.instructor, assignment=assignment)).rows
         assert len(rows[0].versions) <= 1
 
     asyncio.run(run())

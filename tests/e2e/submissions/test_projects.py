@@ -9,8 +9,9 @@ from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.files.blobs import FileEntry
-from lms_desktop.client.grading import bulk_download, grades, returned_files
+from lms_desktop.client.grading import bulk_download, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex, load_distributed_files
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.submissions import claims, my_submissions, receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.workspaces.workspace import Workspace
@@ -38,7 +39,7 @@ def test_a_project_of_2000_files_is_submitted_verified_and_saved(
         assert (await submit.prepare_submission(student, assignment=assignment, paths=[project])).is_unchanged
         entries = (await my_submissions.load_submission_history(student)).entries
         await my_submissions.export_history_csv(student, entries=entries, destination=tmp_path / "list.csv")
-        grading_list = await grades.load_grading_list(classroom.instructor, assignment=assignment)
+        grading_list = await load_grading_list(classroom.instructor, assignment=assignment)
         assert len(grading_list.files[version.submission]) == 2000
         return (
             await bulk_download.download_submissions(
@@ -102,7 +103,7 @@ def test_returned_files_are_added_and_replace_only_by_name(classroom: Classroom,
             assert await returned_files.return_matched_files(
                 staff, preview=preview
             ) == returned_files.BulkReturnResult(1, ())
-        rows = (await grades.load_grading_list(staff, assignment=assignment)).rows
+        rows = (await load_grading_list(staff, assignment=assignment)).rows
         (returned,) = [
             row.latest_grade.returned for row in rows if row.latest_grade and row.latest_grade.returned
         ]
@@ -118,7 +119,7 @@ def test_project_settings_are_not_reported_as_duplicates(classroom: Classroom, t
         project = write_tree(tmp_path / "p", ".classpath gradlew Assets/A.cs.meta Assets/A.cs")
         for student in classroom.students:
             await submit_file(student, classroom.assignment, project)
-        grading_list = await grades.load_grading_list(classroom.instructor, assignment=classroom.assignment)
+        grading_list = await load_grading_list(classroom.instructor, assignment=classroom.assignment)
         assert [
             duplicate.own.name
             for duplicate in DuplicateIndex(grading_list).find_duplicates(grading_list.rows[0])
@@ -167,7 +168,7 @@ def test_starter_files_of_earlier_revisions_are_not_duplicates(classroom: Classr
         )
         for student in classroom.students:
             await submit_file(student, assignment, project)
-        grading_list = await grades.load_grading_list(staff, assignment=assignment)
+        grading_list = await load_grading_list(staff, assignment=assignment)
         index = DuplicateIndex(grading_list, await load_distributed_files(staff, assignment))
         assert [duplicate.own.name for duplicate in index.find_duplicates(grading_list.rows[0])] == [
             "p/copied.py"

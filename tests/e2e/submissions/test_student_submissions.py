@@ -14,7 +14,9 @@ from lms_desktop.client.courses import announcements, extensions
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.files.preflight import inspect_file
 from lms_desktop.client.formatting import format_deadline
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.messages import threads
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import due_dates, my_submissions, receipts, submit, temp_files
@@ -50,7 +52,7 @@ def test_unsubmitted_version_stays_in_history_and_can_be_resubmitted(
         opened = await read_single_file(await submit.open_own_submission(student, version=version))
         assert opened == file.read_bytes()
         assert (await receipts.load_receipt(student, version=version)).raw[:64] == receipt.raw[:64]
-        grading_list = await grades.load_grading_list(classroom.instructor, assignment=assignment)
+        grading_list = await load_grading_list(classroom.instructor, assignment=assignment)
         (row,) = [row for row in grading_list.rows if row.student == student.person.number]
         assert row.current_version is None, "unsubmitted work must not need grading"
 
@@ -80,13 +82,11 @@ def test_unsubmit_is_rejected_after_due_date_or_grade_release(classroom: Classro
 
         graded = await new_assignment(classroom)
         await submit_file(student, graded, file)
-        grading_list = await grades.load_grading_list(classroom.instructor, assignment=graded)
+        grading_list = await load_grading_list(classroom.instructor, assignment=graded)
         (row,) = [row for row in grading_list.rows if row.student == student.person.number]
-        await grades.save_grade_draft(
-            classroom.instructor, assignment=graded, row=row, points=700, feedback="Good."
-        )
-        preview = await grades.preview_release(classroom.instructor, assignment=graded)
-        await grades.release_grades(classroom.instructor, preview=preview)
+        await save_grade_draft(classroom.instructor, assignment=graded, row=row, points=700, feedback="Good.")
+        preview = await preview_release(classroom.instructor, assignment=graded)
+        await release_grades(classroom.instructor, preview=preview)
         page = await load_assignment_details(student, assignment=graded)
         assert page.current_version is not None
         assert not page.deadline.can_unsubmit

@@ -18,7 +18,7 @@ from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.errors import ClientError, CommandRejectedError, NodeRequestError
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list, open_submission
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.client.machines import machines, restore, setup
@@ -137,19 +137,17 @@ async def assert_erased(
     assert not (await erasure.find_personal_content(room.admin, person=student.person.number)).own
 
 
-async def held_row(staff: Session, assignment: int, student: Session) -> grades.GradingRow:
-    async def find() -> grades.GradingRow | None:
+async def held_row(staff: Session, assignment: int, student: Session) -> GradingRow:
+    async def find() -> GradingRow | None:
         person = student.person.number
-        grading = await grades.load_grading_list(
-            staff, assignment=assignment, students=[person], former=[person]
-        )
+        grading = await load_grading_list(staff, assignment=assignment, students=[person], former=[person])
         return next((row for row in grading.rows if row.held), None)
 
     return await eventually(find, timeout_s=120)
 
 
-async def read_as_staff(staff: Session, row: grades.GradingRow) -> bytes:
-    return await read_single_file(await grades.open_submission(staff, version=row.versions[0]))
+async def read_as_staff(staff: Session, row: GradingRow) -> bytes:
+    return await read_single_file(await open_submission(staff, version=row.versions[0]))
 
 
 async def inbox_titles(session: Session, kind: InboxKind) -> list[str]:

@@ -16,7 +16,7 @@ from lms_desktop.client import signin
 from lms_desktop.client.audit import erasure
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_list, open_submission
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session

@@ -19,7 +19,8 @@ from lms_desktop.client.courses.granted_time import load_granted_time
 from lms_desktop.client.discussions.topics import load_discussion
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.grading import returned_files
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.local_autosaves import SavedText
 from lms_desktop.client.messages import threads
@@ -157,10 +158,9 @@ async def _graded_work(staff: Session, student: Session, ids: dict[str, int]) ->
             [scored.prompt.text, list(scored.prompt.fields[0].order), scored.points]
             for scored in attempt.responses
         ]
-    for row in (await grades.load_grading_list(staff, assignment=ids["essay"])).rows:
+    for row in (await load_grading_list(staff, assignment=ids["essay"])).rows:
         seen[f"essays of {row.name}"] = [
-            await _hash_files(await grades.open_submission(staff, version=version))
-            for version in row.versions
+            await _hash_files(await open_submission(staff, version=version)) for version in row.versions
         ]
         if grade := row.latest_grade:
             returned = grade.returned and await _hash_files(

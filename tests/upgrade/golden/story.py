@@ -39,8 +39,12 @@ from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_ite
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.gradebook import grade_transfers, reports
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import comment_bank, grades, regrade_requests, returned_files
+from lms_desktop.client.grading import comment_bank, regrade_requests, returned_files
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.grading.rubrics import save_rubric
 from lms_desktop.client.home_access import devices
@@ -322,11 +326,11 @@ class Story:
         await grade_sample(staff, here, essay, mia.person.number)
         await student_assignment.mark_grade_seen(mia, assignment=essay)
         await regrade_requests.request_regrade(mia, course=here, assignment=essay, text="Why?")
-        grading_list = await grades.load_grading_list(staff, assignment=essay)
+        grading_list = await load_grading_list(staff, assignment=essay)
         await regrade_requests.reply_to_request(staff, grading_list.regrades.threads[0], "See my notes.")
         hers, his, _ = grading_list.rows
         assert hers.latest_grade is not None
-        await grades.regrade(
+        await regrade(
             staff,
             assignment=essay,
             row=hers,
@@ -334,8 +338,8 @@ class Story:
             feedback="Checked again.",
             rubric=hers.latest_grade.rubric,
         )
-        await grades.save_grade_draft(staff, assignment=essay, row=his, points=1250, feedback="Not released.")
-        row = (await grades.load_grading_list(staff, assignment=essay)).rows[1]
+        await save_grade_draft(staff, assignment=essay, row=his, points=1250, feedback="Not released.")
+        row = (await load_grading_list(staff, assignment=essay)).rows[1]
         marked = await drafts.validate_files([self.file("marked.txt")])
         await returned_files.return_files(staff, assignment=essay, row=row, files=marked)
         await comment_bank.save_comment(staff, course=here, text="Cite your sources.", points=-50)
@@ -461,7 +465,7 @@ class Story:
                 if response.points is None:
                     await scorer.save_mark(scored, response.response, ResponseMark(150, "Good", "fr_FR"))
         await scorer.score()
-        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=exam))
+        await release_grades(staff, preview=await preview_release(staff, assignment=exam))
 
     async def _reschedule_quiz(self) -> None:
         """Unpublish a quiz and schedule it for a time that no test reaches."""
@@ -503,8 +507,8 @@ class Story:
         await decide(scorer, student, "single_choice", "Mercury")
         await give_points(scorer, student, "essay", 150)
         await scorer.score()
-        preview = await grades.preview_release(staff, assignment=quiz.assignment)
-        await grades.release_grades(staff, preview=preview)
+        preview = await preview_release(staff, assignment=quiz.assignment)
+        await release_grades(staff, preview=preview)
         await regrade_requests.allow_regrade_requests(staff, assignment=quiz.assignment, until=None, days=3)
         await regrade_requests.request_regrade(
             self.mia,
@@ -599,7 +603,7 @@ class Story:
         await submit.wait_for_submission(self.mia, item=await attempt.submit(), until=ItemState.ACCEPTED)
         await timing.set_extra_time(staff, self.course, {self.mia.person.number: 50})
         await QuizScorer(staff, quiz).score()
-        await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=quiz))
+        await release_grades(staff, preview=await preview_release(staff, assignment=quiz))
 
     async def _weigh_terms(self) -> None:
         """Undated work goes into the second term, and yesterday no longer counts as a late day."""

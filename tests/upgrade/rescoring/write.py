@@ -1,6 +1,8 @@
 """Writes the school beside this file. Run it as a script, with a checkout of 0.1.0 as `PYTHONPATH`.
 
 Each question of the quiz is worth 1 point, and late work loses 10% a day.
+
+Tests of the current build import this file too, so modules that it no longer has are imported in functions.
 """
 
 import asyncio
@@ -21,7 +23,6 @@ from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import save_scheme
-from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import publish_quiz
@@ -50,11 +51,15 @@ async def take_quiz(student: Session, quiz: int, *typed: str) -> None:
     await student.wait_for_outcome(await attempt.submit(), "")
 
 
-async def release(staff: Session, assignment: int) -> None:
+async def _release(staff: Session, assignment: int) -> None:
+    from lms_desktop.client.grading import grades
+
     await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=assignment))
 
 
 async def _grade_late_homework(room: Classroom) -> None:
+    from lms_desktop.client.grading import grades
+
     staff = room.instructor
     content = Assignment("Homework", "", None, await staff.now_ms() - DAY - HOUR, staff.zone, 1000)
     homework = (await add_assignment(staff, course=room.course, content=content)).record_id
@@ -63,7 +68,7 @@ async def _grade_late_homework(room: Classroom) -> None:
     await submit_file(room.students[0], homework, path)
     row = (await grades.load_grading_roster(staff, assignment=homework)).rows[0]
     await grades.save_grade_draft(staff, assignment=homework, row=row, points=900, feedback="")
-    await release(staff, homework)
+    await _release(staff, homework)
 
 
 async def _grade_late_quiz(room: Classroom) -> int:
@@ -80,7 +85,7 @@ async def _grade_late_quiz(room: Classroom) -> int:
     for attempt in (await scorer.load()).all_counted().values():
         await scorer.save_mark(attempt, attempt.responses[-1].response, ResponseMark(50))
     await scorer.score()
-    await release(staff, quiz)
+    await _release(staff, quiz)
     await take_quiz(zofia, quiz, "5", "ln(x)", "H2O")
     await scorer.score()
     return quiz

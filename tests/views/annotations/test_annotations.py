@@ -11,8 +11,11 @@ from PySide6.QtTest import QTest
 
 from lms_desktop.assessment.annotations import Annotation, AnnotationKind
 from lms_desktop.client.audit import erasure
-from lms_desktop.client.grading import annotation_store, grades
+from lms_desktop.client.grading import annotation_store
 from lms_desktop.client.grading.annotation_store import AnnotationEdit, AnnotationStore, new_annotation_id
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
 from lms_desktop.client.records import load_records, prepare_save, save_record
@@ -64,18 +67,14 @@ def texts(annotations) -> list[str]:
     return sorted(annotation.text for annotation in annotations)
 
 
-async def first_row(scenario: GradingScenario) -> grades.GradingRow:
-    return (
-        await grades.load_grading_list(scenario.colleague, assignment=scenario.classroom.assignment)
-    ).rows[0]
+async def first_row(scenario: GradingScenario) -> GradingRow:
+    return (await load_grading_list(scenario.colleague, assignment=scenario.classroom.assignment)).rows[0]
 
 
 async def release(scenario: GradingScenario) -> None:
     session, row = scenario.colleague, await first_row(scenario)
-    await grades.save_grade_draft(session, assignment=row.assignment, row=row, points=100, feedback="")
-    await grades.release_grades(
-        session, preview=await grades.preview_release(session, assignment=row.assignment)
-    )
+    await save_grade_draft(session, assignment=row.assignment, row=row, points=100, feedback="")
+    await release_grades(session, preview=await preview_release(session, assignment=row.assignment))
 
 
 async def readable(scenario: GradingScenario, session: Session) -> list[str]:
@@ -83,7 +82,7 @@ async def readable(scenario: GradingScenario, session: Session) -> list[str]:
     return texts(await load_released_annotations(session, course=room.course, assignment=room.assignment))
 
 
-def new_comment(row: grades.GradingRow, text: str) -> AnnotationEdit:
+def new_comment(row: GradingRow, text: str) -> AnnotationEdit:
     submission = row.versions[0].submission
     return AnnotationEdit(
         row.student,

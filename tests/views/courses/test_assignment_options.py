@@ -12,7 +12,8 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.editing import parse_edit
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import comment_bank, grades, rubrics
+from lms_desktop.client.grading import comment_bank, rubrics
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.inbox import load_inbox
@@ -102,9 +103,7 @@ def test_typed_answer_without_a_due_date_is_marked_complete(
     assert not grader.page.form.points.isVisible()
     row = committed_rows(grader, scenario)[0]
     with pytest.raises(InvalidInputError, match="complete or incomplete"):
-        grader.run(
-            grades.save_grade_draft(room.instructor, assignment=assignment, row=row, points=1, feedback="")
-        )
+        grader.run(save_grade_draft(room.instructor, assignment=assignment, row=row, points=1, feedback=""))
     QTest.keyClick(grader.find("grading.completion"), Qt.Key.Key_Down)
     release(grader)
     book = grader.run(load_gradebook(room.instructor, course=room.course))

@@ -8,7 +8,8 @@ from lms_desktop.client.coursework.corrections.parts import CopyState, load_copy
 from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
@@ -63,8 +64,8 @@ def test_conflicts_are_shown_and_new_points_are_previewed_for_each_class(omar: A
     student = omar.run(course.list_students(session, course=home, enrolled=True))[0].person
     omar.run(course.enrol(session, course=graded, students=(student,)))
     number = state(omar, graded).item.record
-    (row,) = omar.run(grades.load_grading_list(session, assignment=number)).rows
-    omar.run(grades.save_grade_draft(session, assignment=number, row=row, points=800, feedback=""))
+    (row,) = omar.run(load_grading_list(session, assignment=number)).rows
+    omar.run(save_grade_draft(session, assignment=number, row=row, points=800, feedback=""))
 
     open_coursework(omar, record)
     omar.type("coursework.title", "Lab 1")

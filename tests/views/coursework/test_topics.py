@@ -8,7 +8,8 @@ from lms_desktop.client.courses.plan import load_plan
 from lms_desktop.client.coursework.posting import duplicate
 from lms_desktop.client.dashboard import load_student_overview
 from lms_desktop.client.discussions.topics import edit_post, write_post
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.own_grades import load_own_grades, status_badge
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.school.courses.assignments import GradingType, TopicMode, list_assignments
@@ -102,12 +103,10 @@ def test_a_grade_from_before_the_first_post_waits_for_a_decision(
     topic = publish_topic(omar)
     mia = open_app("A").sign_in("mia").window.session
 
-    def load_row() -> grades.GradingRow:
-        return omar.run(grades.load_grading_list(staff, assignment=topic, students=[mia.person.number])).rows[
-            0
-        ]
+    def load_row() -> GradingRow:
+        return omar.run(load_grading_list(staff, assignment=topic, students=[mia.person.number])).rows[0]
 
-    omar.run(grades.save_grade_draft(staff, assignment=topic, row=load_row(), points=points, feedback=""))
+    omar.run(save_grade_draft(staff, assignment=topic, row=load_row(), points=points, feedback=""))
     post = omar.run(write_post(mia, assignment=topic, text="Yes")).record_id
     assert (load_row().is_outdated, load_row().has_stale_zero) == (True, not points)
     omar.window.shell.navigate(Route("grading", topic, item=mia.person.number))

@@ -17,7 +17,8 @@ from lms_desktop.client.gradebook.book import GradebookLine
 from lms_desktop.client.gradebook.editing import parse_edit, save_edits
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.settings import format_holidays, save_manual_column
-from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.inbox import InboxKind, load_inbox
 from lms_desktop.demo.school import submit_file
 from lms_desktop.school.gradebook.gradebook import ManualColumn

@@ -21,9 +21,13 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
 from lms_desktop.client.gradebook.book import GradebookCell
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import bulk_download, grades, returned_files
+from lms_desktop.client.grading import bulk_download, returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import load_grade_history
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.messages.threads import list_course_threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -32,6 +36,7 @@ from lms_desktop.client.submissions.student_assignment import ReleasedGrade, loa
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, GradeGrid
+from lms_desktop.views.grading import grading_page
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Route
@@ -106,31 +111,31 @@ def grader(open_app, scenario: GradingScenario, intervals: Intervals) -> Iterato
     assert not [message.text for message in instructor.window.messages.history if message.tone == "danger"]
 
 
-def committed_rows(actor: Actor, scenario: GradingScenario) -> list[grades.GradingRow]:
+def committed_rows(actor: Actor, scenario: GradingScenario) -> list[GradingRow]:
     """Return the committed student rows, as read by another session."""
     return actor.run(_load_current_rows(actor, scenario))
 
 
-async def _load_current_rows(actor: Actor, scenario: GradingScenario) -> list[grades.GradingRow]:
+async def _load_current_rows(actor: Actor, scenario: GradingScenario) -> list[GradingRow]:
     return await _load_rows(scenario, actor.page._assignment)
 
 
-async def _load_rows(scenario: GradingScenario, assignment: int) -> list[grades.GradingRow]:
-    return list((await grades.load_grading_list(scenario.classroom.instructor, assignment=assignment)).rows)
+async def _load_rows(scenario: GradingScenario, assignment: int) -> list[GradingRow]:
+    return list((await load_grading_list(scenario.classroom.instructor, assignment=assignment)).rows)
 
 
-def points(students: list[grades.GradingRow]) -> list[int | None]:
+def points(students: list[GradingRow]) -> list[int | None]:
     return [row.saved_grade.points if row.saved_grade else None for row in students]
 
 
-def returned(students: list[grades.GradingRow]) -> list[str]:
+def returned(students: list[GradingRow]) -> list[str]:
     return [
         row.saved_grade.returned.names[0] for row in students if row.saved_grade and row.saved_grade.returned
     ]
 
 
 def wait_for_commit(
-    actor: Actor, scenario: GradingScenario, condition: Callable[[list[grades.GradingRow]], object]
+    actor: Actor, scenario: GradingScenario, condition: Callable[[list[GradingRow]], object]
 ) -> None:
     """Poll until the committed rows satisfy `condition`."""
 
@@ -140,7 +145,7 @@ def wait_for_commit(
     actor.run(eventually(is_committed))
 
 
-def history_length(actor: Actor, scenario: GradingScenario, row: grades.GradingRow) -> int:
+def history_length(actor: Actor, scenario: GradingScenario, row: GradingRow) -> int:
     return len(
         actor.run(
             load_grade_history(
@@ -150,12 +155,12 @@ def history_length(actor: Actor, scenario: GradingScenario, row: grades.GradingR
     )
 
 
-def select_student(actor: Actor, row: grades.GradingRow) -> None:
+def select_student(actor: Actor, row: GradingRow) -> None:
     actor.page.list.select(row.student)
     actor.settle()
 
 
-def submitted_rows(actor: Actor) -> list[grades.GradingRow]:
+def submitted_rows(actor: Actor) -> list[GradingRow]:
     return [row for row in actor.page.list.rows.rows if row.current_version is not None]
 
 
@@ -212,10 +217,10 @@ def test_stale_grading_list_response_does_not_clear_form(
     """The grading list is requested before the points are typed and arrives after they are sent."""
     page, form = grader.page, grader.page.form
     select_student(grader, submitted_rows(grader)[0])
-    load, show = grades.load_grading_list, page.show_grading_list
+    load, show = load_grading_list, page.show_grading_list
     requested, seen = asyncio.Event(), []
 
-    async def delayed_load(*args: Any, **kwargs: Any) -> grades.GradingList:
+    async def delayed_load(*args: Any, **kwargs: Any) -> GradingList:
         grading_list = await load(*args, **kwargs)
         if not requested.is_set():
             requested.set()
@@ -227,7 +232,7 @@ def test_stale_grading_list_response_does_not_clear_form(
         show(*args, **kwargs)
         seen.append(form.points.text())
 
-    monkeypatch.setattr(grades, "load_grading_list", delayed_load)
+    monkeypatch.setattr(grading_page, "load_grading_list", delayed_load)
     monkeypatch.setattr(page, "show_grading_list", show_and_record)
     monkeypatch.setattr(page, "on_changes", lambda flags: None)  # A reload would discard the stale response.
     page.refresh()
@@ -278,7 +283,7 @@ def test_resubmission_after_grading_needs_regrading(
     replaced, other = submitted_rows(grader)
     for row in (replaced, other):
         grader.run(
-            grades.save_grade_draft(
+            save_grade_draft(
                 scenario.classroom.instructor, assignment=assignment, row=row, points=800, feedback=""
             )
         )
@@ -320,9 +325,7 @@ def test_counting_another_version_of_a_released_grade_is_previewed(
 ) -> None:
     room, row = scenario.classroom, submitted_rows(grader)[0]
     grader.run(
-        grades.save_grade_draft(
-            room.instructor, assignment=room.assignment, row=row, points=1800, feedback=""
-        )
+        save_grade_draft(room.instructor, assignment=room.assignment, row=row, points=1800, feedback="")
     )
     grader.run(release(room, room.assignment))
     grader.run(submit_file(room.students[0], room.assignment, pdfs.unique(tmp_path, "second.pdf", 20)))
@@ -352,7 +355,7 @@ def test_zero_for_work_that_has_arrived_is_withheld_until_it_is_kept(
     grader.wait_until_closed("release")
     grader.press("grading.keep")
     wait_for_commit(grader, scenario, lambda rows: not rows[2].has_stale_zero)
-    assert grader.run(grades.preview_release(room.instructor, assignment=room.assignment)).release_count == 1
+    assert grader.run(preview_release(room.instructor, assignment=room.assignment)).release_count == 1
 
 
 def test_release_includes_recovered_drafts_and_reports_pending_sync(
@@ -388,7 +391,7 @@ def test_concurrent_grade_is_reported_and_can_be_overridden(
     with monkeypatch.context() as unaware:
         unaware.setattr(page, "on_changes", lambda flags: None)
         grader.run(
-            grades.save_grade_draft(
+            save_grade_draft(
                 scenario.colleague, assignment=assignment, row=first, points=700, feedback="Nora's"
             )
         )
@@ -521,12 +524,10 @@ def test_student_can_view_feedback_file(
         file = await returned_files.upload_returned_files(
             instructor, assignment=assignment, row=row, files=[checked]
         )
-        await grades.save_grade_draft(
+        await save_grade_draft(
             instructor, assignment=assignment, row=row, points=900, feedback="", returned=file
         )
-        await grades.release_grades(
-            instructor, preview=await grades.preview_release(instructor, assignment=assignment)
-        )
+        await release_grades(instructor, preview=await preview_release(instructor, assignment=assignment))
 
     run(return_feedback())
     student = open_app("B").sign_in(row.username)
@@ -659,11 +660,9 @@ def test_correcting_released_grade_includes_later_draft(
     def student_grade() -> ReleasedGrade:
         return grader.run(load_assignment_details(student, assignment=assignment)).grade
 
-    grader.run(grades.save_grade_draft(instructor, assignment=assignment, row=row, points=800, feedback=""))
+    grader.run(save_grade_draft(instructor, assignment=assignment, row=row, points=800, feedback=""))
     grader.run(
-        grades.release_grades(
-            instructor, preview=grader.run(grades.preview_release(instructor, assignment=assignment))
-        )
+        release_grades(instructor, preview=grader.run(preview_release(instructor, assignment=assignment)))
     )
     assert (cell().latest.points, cell().is_draft) == (800, False)
     (released,) = [item for item in committed_rows(grader, scenario) if item.student == row.student]
@@ -695,7 +694,7 @@ def test_correcting_released_grade_includes_later_draft(
     grader.press("grading.correct", settle=False)
     grader.dialog("correction")
     correction = {"assignment": assignment, "row": seen, "points": 1100, "feedback": ""}
-    grader.run(grades.regrade(scenario.colleague, **correction))  # while the dialog is open
+    grader.run(regrade(scenario.colleague, **correction))  # while the dialog is open
     grader.press("correction.ok", settle=False)
     grader.wait_until_closed("correction")
     assert student_grade().content.points == 1100
@@ -790,9 +789,7 @@ def test_grades_are_released_only_to_the_selected_students(grader: Actor, scenar
     rows = committed_rows(grader, scenario)
     for row in rows:
         grader.run(
-            grades.save_grade_draft(
-                room.instructor, assignment=room.assignment, row=row, points=800, feedback=""
-            )
+            save_grade_draft(room.instructor, assignment=room.assignment, row=row, points=800, feedback="")
         )
     grader.wait_until(lambda: all(row.saved_grade for row in grader.page.list.rows.rows))
     select_student(grader, rows[1])

@@ -10,7 +10,8 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.loading import GradebookLoader
 from lms_desktop.client.grading.grade_csv import export_grades
-from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.paper.scripts import set_absent
 from lms_desktop.client.tutor.record_answers import answer_from_records
 from lms_desktop.protocol.tutor import RelevanceReason

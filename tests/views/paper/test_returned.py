@@ -10,7 +10,7 @@ from lms_desktop.assessment.attempt_scores import ResponseMark, score_response
 from lms_desktop.assessment.paper.responses import AnswerOrigin, AnswerState
 from lms_desktop.assessment.prompts import Response
 from lms_desktop.client.courses import course
-from lms_desktop.client.grading.grades import preview_release
+from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.own_answers import OwnAnswer
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.inbox import load_inbox

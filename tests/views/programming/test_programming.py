@@ -13,7 +13,8 @@ from lms_desktop.client.courses import copy, drafts
 from lms_desktop.client.courses.course import edit_assignment, get_assignment
 from lms_desktop.client.courses.staff import save_group, set_staff
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_list, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.points import format_points_with_unit
 from lms_desktop.client.grading.rubrics import save_criterion_scores, save_rubric
 from lms_desktop.client.local_autosaves import SavedText

@@ -13,7 +13,8 @@ from lms_desktop.assessment.types.base import FULL_CREDIT
 from lms_desktop.assessment.types.numeric import NumericUnit
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import FeatureUnavailableError
-from lms_desktop.client.grading.grades import preview_release, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
+from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.import_export.importer import CourseImport, ImportOptions
 from lms_desktop.client.import_export.reading import read_course
 from lms_desktop.client.quizzes.attempt import start_attempt

@@ -16,7 +16,7 @@ from lms_desktop.assessment.items import option_letter
 from lms_desktop.assessment.paper.readings import PageProblem, PageReading
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.grading.grade_csv import export_grades
-from lms_desktop.client.grading.grades import GradingRow, load_grading_list
+from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.grading.rubrics import set_names_hidden
 from lms_desktop.client.paper.scripts import set_absent

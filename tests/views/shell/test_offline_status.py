@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 from msgspec.structs import replace
 
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import NodeStatus, OfflineFiles, QuorumShortfall
 from lms_desktop.school.deadlines import HOUR
@@ -57,7 +57,7 @@ def test_grader_sees_when_a_time_rests_on_the_gateway(open_app: Callable[..., Ac
     assert shell is not None
     summaries = omar.run(session.query(list_grading_summaries, session.person.number))
     assignment = next(summary.assignment for summary in summaries if summary.to_grade)
-    grading_list = omar.run(grades.load_grading_list(session, assignment=assignment))
+    grading_list = omar.run(load_grading_list(session, assignment=assignment))
     row = next(row for row in grading_list.rows if row.current_version)
     shell.navigate(Route("grading", assignment))
     omar.settle()

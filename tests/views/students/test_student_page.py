@@ -13,7 +13,7 @@ from lms_desktop.client.courses.terms import new_term, save_terms
 from lms_desktop.client.formatting import now_ms
 from lms_desktop.client.gradebook.explanation import format_total
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.messages.sending import message_students
 from lms_desktop.client.messages.threads import list_own_threads, post_reply
 from lms_desktop.school.attendance.attendance import Mark
@@ -119,7 +119,7 @@ def test_teacher_follows_up_a_student_from_the_dashboard(open_app) -> None:
     omar.press(f"student.missing.{work}")
     row = omar.find("grading.students").selected_row()
     assert (row.assignment, row.student) == (work, line.student)
-    omar.run(grades.save_grade_draft(omar.window.session, assignment=work, row=row, points=500, feedback=""))
+    omar.run(save_grade_draft(omar.window.session, assignment=work, row=row, points=500, feedback=""))
     omar.press("header.back")
     assert "Lab report" not in omar.visible_text()
     omar.press("header.back")

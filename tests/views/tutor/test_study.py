@@ -19,7 +19,7 @@ from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import drafts, materials
 from lms_desktop.client.courses.sources import list_documents
 from lms_desktop.client.errors import NodeRequestError
-from lms_desktop.client.grading.grades import preview_release, release_grades
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import edit_quiz_settings, load_quiz, publish_quiz

@@ -18,7 +18,8 @@ from lms_desktop.client.coursework.corrections.parts import CopyState, ItemPart,
 from lms_desktop.client.coursework.links import describe_broken_links
 from lms_desktop.client.coursework.questions import copy_questions
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.grading.grades import load_grading_list, save_rescored_drafts
+from lms_desktop.client.grading.grade_drafts import save_rescored_drafts
+from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubrics import inherit_scales, preview_rescore, save_rubric
 from lms_desktop.client.programming.suites import save_suite

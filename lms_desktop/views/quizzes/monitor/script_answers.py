@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.attempt_scores import ScoredResponse
 from lms_desktop.assessment.paper.responses import BubbleDecision
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.grading.response_sources import UnscoredReason

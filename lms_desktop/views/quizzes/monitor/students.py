@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.gradebook.changes import set_submitted
-from lms_desktop.client.grading.grades import GradingRow
+from lms_desktop.client.grading.grading_list import GradingRow
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.quizzes import proctoring

@@ -63,9 +63,13 @@ from lms_desktop.client.gradebook import changes, editing, grade_transfers, sett
 from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.gradebook.locale_change import preview_rereading
 from lms_desktop.client.gradebook.quiz_changes import preview_rescoring
-from lms_desktop.client.grading import grades, rubrics
+from lms_desktop.client.grading import rubrics
+from lms_desktop.client.grading.grade_drafts import save_grade_content, save_grade_draft, save_rescored_drafts
+from lms_desktop.client.grading.grade_release import preview_release, release_grades
+from lms_desktop.client.grading.grading_list import GradingRow, choose_version, load_grading_list
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.grading.response_sources import AttemptSource
 from lms_desktop.client.grading.resubmission import return_for_resubmission
 from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
@@ -539,7 +543,7 @@ class SchoolYear(RuleBasedStateMachine):
         style = RubricSelection(points=item.style_points // 2, scale=rubric.criteria[2].scale)
         scores = set_score(scores, 3, grader, style)
         grade = rescore_grade(grade, row.points, rubric, scores)
-        await grades.save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
+        await save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
         work.draft = (oracle.Score(0, work.graded_day()),)
         work.selection = level, penalty
         work.style = item.style_points // 2
@@ -566,7 +570,7 @@ class SchoolYear(RuleBasedStateMachine):
             return
         row = await self._row(course, title, student)
         async with self._previewed(course, changes.set_grades(row.assignment, [(row, GradeContent(points))])):
-            await grades.regrade(self.staff, assignment=row.assignment, row=row, points=points, feedback="")
+            await regrade(self.staff, assignment=row.assignment, row=row, points=points, feedback="")
             item.enter(student, points, work.graded_day(points))
             work.released = work.draft
 
@@ -581,15 +585,15 @@ class SchoolYear(RuleBasedStateMachine):
         index %= len(work.days)
         row = await self._row(course, title, student)
         versions = [version for version in reversed(row.versions) if version.can_count]
-        row = grades.choose_version(self.staff, row, versions[index].submission)
+        row = choose_version(self.staff, row, versions[index].submission)
         grade = row.latest_grade
         assert grade is not None
         work.draft = (oracle.Score(oracle.round_half_up(work.draft[0].points), work.days[index]),)
         if not work.released:
-            await grades.save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
+            await save_grade_content(self.staff, assignment=row.assignment, row=row, content=grade)
             return
         async with self._previewed(course, changes.set_grades(row.assignment, [(row, grade)])):
-            await grades.regrade(
+            await regrade(
                 self.staff, assignment=row.assignment, row=row, points=grade.points, feedback=grade.feedback
             )
             work.released = work.draft
@@ -602,9 +606,7 @@ class SchoolYear(RuleBasedStateMachine):
             return
         row = self.run(self._row(course, title, student))
         self.submit(student, title)
-        self.run(
-            grades.save_grade_draft(self.staff, assignment=row.assignment, row=row, points=0, feedback="")
-        )
+        self.run(save_grade_draft(self.staff, assignment=row.assignment, row=row, points=0, feedback=""))
         item.enter(student, 0, None)
         if release:
             self.release(student, title)
@@ -727,7 +729,7 @@ class SchoolYear(RuleBasedStateMachine):
         item.levels = 1000, points, 0
         item.rescore()
         await self._save_rubric(course)
-        await grades.save_rescored_drafts(self.staff, assignment=course.items["report"])
+        await save_rescored_drafts(self.staff, assignment=course.items["report"])
 
     @rule(student=STUDENTS, points=st.sampled_from([400, 100, 200]), keep_shares=st.booleans())
     @blocking
@@ -735,7 +737,7 @@ class SchoolYear(RuleBasedStateMachine):
         course, item = self._find(student, "report")
         item.reweight(points, keep_shares=keep_shares)
         await self._save_rubric(course, keep_shares=keep_shares)
-        await grades.save_rescored_drafts(self.staff, assignment=course.items["report"])
+        await save_rescored_drafts(self.staff, assignment=course.items["report"])
 
     @rule(student=STUDENTS, key=st.sampled_from(["ab", "bb", "aa"]))
     @blocking
@@ -1007,8 +1009,8 @@ class SchoolYear(RuleBasedStateMachine):
     async def _has_synced(self) -> bool:
         return not await self.staff.uncommitted_ids()
 
-    async def _row(self, course: Course, title: str, student: str) -> grades.GradingRow:
-        grading_list = await grades.load_grading_list(
+    async def _row(self, course: Course, title: str, student: str) -> GradingRow:
+        grading_list = await load_grading_list(
             self.staff, assignment=course.items[title], students=[self.ids[student]]
         )
         return grading_list.rows[0]
@@ -1055,7 +1057,7 @@ class SchoolYear(RuleBasedStateMachine):
         students = {self.ids[name] for name in names}
         preview = None
         if title != "oral":
-            preview = (await grades.preview_release(self.staff, assignment=number)).only_for(students)
+            preview = (await preview_release(self.staff, assignment=number)).only_for(students)
             students = {line.row.student for line in preview.lines if line.will_release}
         async with self._previewed(course, changes.release_drafts(number, students)):
             if preview is None:
@@ -1063,7 +1065,7 @@ class SchoolYear(RuleBasedStateMachine):
                     self.staff, course=course.id, item=number, students=students
                 )
             elif students:
-                await grades.release_grades(self.staff, preview=preview)
+                await release_grades(self.staff, preview=preview)
             item = course.model.items[title]
             for student in filter(item.can_release, names):
                 item.work[student].released = item.work[student].draft

@@ -2,7 +2,7 @@
 
 from PySide6.QtCore import QPointF
 
-from lms_desktop.client.grading.grades import load_grading_list
+from lms_desktop.client.grading.grading_list import load_grading_list
 from tests.e2e.gui.paper import scanning
 from tests.e2e.gui.paper.questions import ESSAY_POINTS
 from tests.e2e.gui.paper.story import COURSE, TITLE, PaperStory

@@ -34,7 +34,7 @@ from lms_desktop.client.attendance.register import load_register
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.gradebook.loading import load_gradebook
-from lms_desktop.client.grading.grades import load_grading_list, open_submission
+from lms_desktop.client.grading.grading_list import load_grading_list, open_submission
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses.assignments import list_assignments
 from tests.e2e.gui.term.desk import Desk, read_table

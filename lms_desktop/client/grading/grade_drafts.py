@@ -1,0 +1,352 @@
+"""Saves draft grades, which are in the ledger but encrypted so that only course staff can read them.
+
+Start at `save_grade_draft`. Each draft names the grade that it replaces. If two graders replace the same
+grade, the ledger keeps both drafts until someone calls `resolve_grade_conflict`. A grader's own edits do
+not conflict with each other: the last one wins.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Collection
+from contextlib import AsyncExitStack, asynccontextmanager
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.rubrics import RubricAssessment
+from lms_desktop.client.batch import BatchWrite, send_all
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.encryption import GRADE, FeedbackFiles, GradeContent, Recipient, encrypt_item
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grade_autosaves import (
+    SavedGradeForm,
+    discard_grade_form,
+    find_grade_forms,
+    load_grade_form,
+    save_grade_form,
+)
+from lms_desktop.client.grading.grade_revisions import GradeConflict, decrypt_grades
+from lms_desktop.client.grading.grading_list import GradingList, GradingRow, load_grading_list
+from lms_desktop.client.grading.points import check_points
+from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.school import limits
+from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
+from lms_desktop.school.grading.grades import GradeDraft, list_grade_history
+
+
+async def save_grade_draft(
+    session: Session,
+    *,
+    assignment: int,
+    row: GradingRow,
+    points: int | None,
+    feedback: str,
+    returned: FeedbackFiles | None = None,
+    rubric: RubricAssessment | None = None,
+) -> WriteResult | None:
+    """Write a draft grade to the ledger, encrypted to the course staff.
+
+    Args:
+        points: The score in hundredths of a point, or None.
+        returned: Files to return with the grade.
+        rubric: The rubric scores; by default those in `row`. If `points` differs from their total, the
+            difference is stored as a manual adjustment.
+
+    Returns:
+        The sent command, or None if the same grade is already saved for the same version.
+
+    Raises:
+        InvalidInputError: The score is out of range or the feedback is too long.
+    """
+    content = GradeContent(points, feedback, returned, rubric=rubric)
+    return await save_grade_content(session, assignment=assignment, row=row, content=content)
+
+
+async def save_grade_content(
+    session: Session, *, assignment: int, row: GradingRow, content: GradeContent
+) -> WriteResult | None:
+    """Save a complete `GradeContent` as a draft. See `save_grade_draft` for the result and the errors."""
+    async with lock_grade(session, assignment, row) as autosaved:
+        replaces = await find_grade_to_replace(session, assignment, row)
+        content = await merge_stored_scores(session, row, content)
+        is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
+        if is_same and (last_sent := session.last_writes.get((GRADE, assignment, row.student))):
+            is_same = last_sent not in await session.uncommitted_ids()
+        is_other_work = row.choice_for(content) != row.saved_choice or row.is_script_changed_since_grading
+        if not is_same or is_other_work or row.decryption_error:
+            return await send_draft(session, row, content, replaces, autosaved)
+        autosaved = await load_grade_form(session, assignment=assignment, student=row.student)
+        if autosaved is not None and autosaved.content.at_scale(row.scale) == content:
+            await discard_grade_form(session, assignment=assignment, student=row.student)
+        return None
+
+
+async def update_grade_drafts(
+    session: Session,
+    grading_list: GradingList,
+    students: Collection[int],
+    update: Callable[[GradingRow], GradeContent | None],
+) -> bool:
+    """Save many students' drafts in one batch. Raises the same errors as `save_grade_draft`.
+
+    Args:
+        update: Returns the new grade, or None to keep the old one. It gets a freshly loaded row, because a
+            grader may have typed feedback since `grading_list` was loaded.
+
+    Returns:
+        True if every draft has committed, or False if some are still waiting in the outbox.
+    """
+    assignment = grading_list.row.assignment
+    async with AsyncExitStack() as locks:
+        for student in sorted(students):
+            await locks.enter_async_context(session.grade_locks[assignment, student])
+        local_drafts = {
+            student: await load_grade_form(session, assignment=assignment, student=student)
+            for student in await find_grade_forms(session, assignment, students)
+        }
+        uncommitted = await session.uncommitted_ids()
+        grading_list = await load_grading_list(
+            session, assignment=assignment, previous=grading_list, students=students, former=students
+        )
+        staff = await session.decryptor.staff_recipients(grading_list.row.course, list(students))
+        changed = [(row, content) for row in grading_list.rows if (content := update(row))]
+        writes = []
+        for row, content in changed:
+            _check_grade(grading_list.row, row, content)
+            last_sent = session.last_writes.get((GRADE, assignment, row.student))
+            replaces = last_sent if last_sent in uncommitted else row.grade
+            if row.decryption_error:
+                await session.decryptor.require_current_app()
+            graded = _with_graded_script(row) if _needs_script_check(row, content) else row
+            writes.append(_draft_write(graded, content, replaces, staff[row.student]))
+        batch = await send_all(session, writes)
+        for (row, content), sent in zip(changed, batch.sent, strict=True):
+            if sent.item.state is ItemState.REJECTED:
+                continue
+            session.last_writes[GRADE, assignment, row.student] = sent.record_id
+            if sent.is_pending or row.student in local_drafts:
+                await record_sent_grade(
+                    session, assignment, row, content, sent, local_drafts.get(row.student)
+                )
+    batch.raise_if_rejected()
+    return not batch.pending_count
+
+
+def _needs_script_check(row: GradingRow, content: GradeContent) -> bool:
+    """Return whether a grade has feedback, files or an adjustment that a grader entered for a scanned script.
+
+    Automatic scoring cannot update those, so a person must check them if the script's pages change.
+    """
+    is_adjusted = content.rubric is not None and content.rubric.adjustment != 0
+    return bool(row.script.saved_digest and (content.feedback.strip() or content.returned or is_adjusted))
+
+
+def _with_graded_script(row: GradingRow) -> GradingRow:
+    """Return a copy of `row` whose grades refer to the script that was last graded, not the current one.
+
+    Automatic saves use it so that they do not clear the warning that the script has changed.
+    """
+    return replace(row, script=replace(row.script, digest=row.script.saved_digest))
+
+
+async def merge_stored_scores(session: Session, row: GradingRow, content: GradeContent) -> GradeContent:
+    """Return `content` merged with the rubric scores of the student's current grade in the ledger.
+
+    Another grader may have scored other criteria since the form was loaded, and saving must not lose them.
+    """
+    assessment = content.rubric or (row.latest_grade or content).rubric
+    if assessment is None:
+        return content
+    check_points(content.points, row.points)
+    history = await session.query(list_grade_history, row.assignment, row.student)
+    current = await decrypt_grades(session, [grade for grade in history if not grade.conflicting][:1])
+    stored = current[0] if current else GradeContent()
+    merged = rescore_grade(replace(content, rubric=assessment), row.points, scores=stored.scores)
+    if merged.rubric and stored.rubric and merged.scores == stored.scores:
+        # A quiz may have been scored again since the form was filled in.
+        return replace(merged, rubric=replace(merged.rubric, attempts=stored.rubric.attempts))
+    return merged
+
+
+async def save_rescored_drafts(
+    session: Session,
+    *,
+    assignment: int,
+    former: Collection[int] = (),
+    on_progress: Callable[[int, int], None] = lambda done, total: None,
+) -> GradingList:
+    """Save as drafts the grades that changed through a rubric edit or by merging two graders' scores.
+
+    Returns the updated grading list. Nothing is saved without a quorum. It is safe to interrupt and to
+    repeat, because `load_grading_list` computes the new scores each time, whether or not they have been
+    saved.
+    """
+    grading_list = await load_grading_list(session, assignment=assignment, former=former)
+    rescored = [(row, row.saved_grade) for row in grading_list.rows if row.is_rescored and row.saved_grade]
+    if not rescored or not (await session.status()).quorum:
+        return grading_list
+    for done, (row, content) in enumerate(rescored):
+        on_progress(done, len(rescored))
+        async with session.grade_locks[assignment, row.student]:
+            if await find_grade_to_replace(session, assignment, row) == row.grade:
+                graded = _with_graded_script(row.with_choice(row.saved_choice))
+                await send_draft(session, graded, content, row.grade, None, automatic=True)
+    return await load_grading_list(session, assignment=assignment, previous=grading_list, former=former)
+
+
+@asynccontextmanager
+async def lock_grade(
+    session: Session, assignment: int, row: GradingRow
+) -> AsyncIterator[SavedGradeForm | None]:
+    """Serialise this session's writes to one student's grade, because each names the grade that it replaces.
+
+    Yields the local autosave as it was before waiting for the lock. Pass it to `record_sent_grade`, which
+    uses it to tell whether the grader has typed more in the meantime.
+    """
+    autosaved = asyncio.ensure_future(load_grade_form(session, assignment=assignment, student=row.student))
+    async with session.grade_locks[assignment, row.student]:
+        yield await autosaved
+
+
+async def send_draft(
+    session: Session,
+    row: GradingRow,
+    content: GradeContent,
+    replaces: int | None,
+    autosaved: SavedGradeForm | None,
+    item_key: bytes | None = None,
+    *,
+    automatic: bool = False,
+) -> WriteResult:
+    """Validate and send a draft that supersedes the grade with the ID `replaces`.
+
+    The caller must hold `lock_grade`.
+
+    Args:
+        autosaved: The value that `lock_grade` yielded.
+        item_key: The key to encrypt the grade with. By default, a new one is generated.
+        automatic: The app made this change, not the grader, so the draft carries no edit time.
+    """
+    _course, staff = await validate_grade(session, row.assignment, row, content)
+    edited_at = None if automatic else await session.edit_time()
+    write = _draft_write(row, content, replaces, staff, item_key, edited_at)
+    sent = await session.send(write.command, label=write.label)
+    await record_sent_grade(session, row.assignment, row, content, sent, autosaved)
+    return sent
+
+
+def as_stored(row: GradingRow, content: GradeContent) -> GradeContent:
+    """Return `content` as the ledger stores it: with the point scale and the script that it was given for."""
+    return replace(content, scale=row.scale, script=row.script.digest)
+
+
+def _draft_write(
+    row: GradingRow,
+    content: GradeContent,
+    replaces: int | None,
+    staff: Recipient,
+    item_key: bytes | None = None,
+    edited_at: int | None = None,
+) -> BatchWrite:
+    def build(command_id: CommandRef) -> GradeDraft:
+        context = command_id.context(GRADE, row.course, row.assignment)
+        item = encrypt_item(as_stored(row, content), context, staff=staff, student=None, item_key=item_key)
+        choice = row.choice_for(content)
+        return GradeDraft(
+            row.assignment, row.student, replaces, choice.submission, item, edited_at, choice.declined
+        )
+
+    return BatchWrite(build, _("Draft grade for {name}").format(name=row.name), row.name)
+
+
+async def validate_grade(
+    session: Session, assignment: int, row: GradingRow, content: GradeContent
+) -> tuple[int, Recipient]:
+    """Validate a grade, and return the course ID and the staff key to encrypt it to."""
+    record = await get_assignment(session, assignment)
+    _check_grade(record, row, content)
+    if row.decryption_error:
+        await session.decryptor.require_current_app()
+    return record.course, await session.decryptor.staff_recipient(record.course, row.student)
+
+
+def _check_grade(record: AssignmentRow, row: GradingRow, content: GradeContent) -> None:
+    points = replace(content, scale=row.scale).at_scale(record.content.scale).points
+    check_points(points, record.content.points)
+    if record.content.grading is GradingType.COMPLETION and points not in (None, 0, record.content.points):
+        raise InvalidInputError(
+            _("This assignment is graded as complete or incomplete."),
+            location=row.name,
+            hint=_("Enter full points or 0."),
+        )
+    if len(content.feedback) > limits.MAX_TEXT_LENGTH:
+        raise InvalidInputError(
+            _("The feedback is longer than {limit} characters.").format(limit=limits.MAX_TEXT_LENGTH),
+            location=_("feedback"),
+            hint=_("Shorten it. Your text is kept on this computer."),
+        )
+
+
+async def find_grade_to_replace(session: Session, assignment: int, row: GradingRow) -> int | None:
+    """Return the ID of the grade that the user's next write must name as its predecessor, if there is one.
+
+    This is the grade in `row`, unless the user has since written a newer one. Naming an outdated grade
+    creates a conflict, which should happen only between different graders.
+    """
+    last_sent = session.last_writes.get((GRADE, assignment, row.student))
+    if last_sent is not None and last_sent in await session.uncommitted_ids(ordered=True):
+        return last_sent
+    history = await session.query(list_grade_history, assignment, row.student)
+    current = next((grade for grade in history if not grade.conflicting), None)
+    if current is not None and current.author == session.person.number:
+        return current.grade
+    return row.grade
+
+
+async def record_sent_grade(
+    session: Session,
+    assignment: int,
+    row: GradingRow,
+    content: GradeContent,
+    sent: WriteResult,
+    autosaved: SavedGradeForm | None,
+) -> None:
+    """Remember that a grade was sent, and update its local autosave.
+
+    If the grader has typed more since `autosaved`, the autosave is left alone. Otherwise it is deleted if
+    the command has committed. While the command is pending, the autosave holds the sent grade, because the
+    ledger has nothing to display yet.
+    """
+    current_draft = await load_grade_form(session, assignment=assignment, student=row.student)
+    unchanged = _typed_part(current_draft) == _typed_part(autosaved)
+    session.last_writes[GRADE, assignment, row.student] = sent.record_id
+    if unchanged and sent.is_pending:
+        await save_grade_form(
+            session,
+            assignment=assignment,
+            student=row.student,
+            content=replace(content, scale=row.scale),
+            base_grade=row.grade,
+            choice=row.choice_for(content),
+        )
+    elif unchanged:
+        await discard_grade_form(session, assignment=assignment, student=row.student)
+
+
+def _typed_part(draft: SavedGradeForm | None) -> object:
+    return None if draft is None else (draft.content, draft.choice)
+
+
+async def resolve_grade_conflict(
+    session: Session, *, assignment: int, row: GradingRow, conflict: GradeConflict, keep_mine: bool
+) -> WriteResult:
+    """Resolve a conflict by saving the chosen grade as a new draft that replaces the current one."""
+    content = conflict.mine if keep_mine else conflict.theirs
+    submission = conflict.my_submission if keep_mine else conflict.their_submission
+    is_saved_version = submission == row.saved_choice.submission
+    row = row.with_choice(row.saved_choice if is_saved_version else VersionChoice(submission))
+    async with lock_grade(session, assignment, row) as autosaved:
+        replaces = await find_grade_to_replace(session, assignment, replace(row, grade=conflict.current))
+        return await send_draft(session, row, content, replaces, autosaved)

@@ -1,0 +1,622 @@
+"""Loads the grading list: one row per student, with their submissions and decrypted grades.
+
+Start at `load_grading_list`. The functions that save and release grades take its `GradingRow`, which
+records what the grader saw.
+
+A student can submit several times, and each submission is called a version. A grade refers to one of them,
+"the version that counts", and keeps referring to it until staff choose another. There are two exceptions. A
+quiz's settings decide which attempt counts. And if work arrives after a zero for missing work, that work
+becomes the version to grade.
+
+For a test on paper, the work is a script: the student's scanned pages. A grade stores a digest of the
+script that the grader saw, so that staff can be warned if its pages change later.
+"""
+
+import asyncio
+import dataclasses
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Annotated
+
+from msgspec.structs import asdict, replace
+
+from lms_desktop.assessment.rubrics import Rubric, Scores
+from lms_desktop.assessment.scaling import PointScale
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.file_requirements import find_missing_files
+from lms_desktop.client.courses.granted_time import excuse_granted_time
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.encryption import SUBMISSION, GradeContent, SubmissionContent
+from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.generated_files import classify_paths
+from lms_desktop.client.grading.grade_autosaves import (
+    SavedGradeForm,
+    find_grade_forms,
+    load_grade_form_if_newer,
+)
+from lms_desktop.client.grading.grade_revisions import grade_or_blank
+from lms_desktop.client.grading.regrade_requests import Regrades, load_regrades
+from lms_desktop.client.grading.rubric_scores import load_concurrent_scores, load_rubric, rescore_grade
+from lms_desktop.client.grading.script_status import ScriptStatus, load_script_statuses
+from lms_desktop.client.grading.version_choice import VersionChoice
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.decryption import DecryptedSubmission, load_file_list
+from lms_desktop.i18n import _
+from lms_desktop.school.courses.assignments import AssignmentRow, RequiredFile
+from lms_desktop.school.courses.courses import CourseRow, MemberRow, list_members
+from lms_desktop.school.grading.grades import GradeRow, list_grades_by_id
+from lms_desktop.school.queries import IdFilter
+from lms_desktop.school.submissions.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions.submissions import SubmissionRow, list_assignment_submissions
+from lms_desktop.wire import Since
+
+
+class GradingRow(SubmissionStatusRow, kw_only=True):
+    """One student's status, submissions and decrypted grades for an assignment.
+
+    Attributes:
+        submission: The ID of the version that counts, which is the one that a saved grade will refer to.
+            The student may have submitted a newer one; see `current_version`.
+        versions: The student's submissions, newest first.
+        saved_grade: The latest committed grade, draft or released, scored with the current rubric.
+        decryption_error: Why `saved_grade` cannot be decrypted, or empty.
+        other_grader_row: The row of `saved_grade`, if another grader wrote it.
+        autosaved: A newer draft that exists only on this computer.
+        released_grade: The grade that the student sees.
+        has_signed_in: Whether the student has ever signed in. Their keys are created at the first sign-in,
+            so no grade can be released to them before it.
+        missing_files: Required files that the submission lacks.
+        is_rescored: A rubric edit or another grader's scores changed `saved_grade` as it was loaded, and
+            `save_rescored_drafts` has not yet written the result to the ledger.
+        released_submission: The version that `released_grade` is for.
+        declined_submission: A version after `submission` that staff chose not to count.
+        saved_choice: The version that `saved_grade` is for. If there is no grade, the current version.
+        has_stale_zero: The grade is a zero for missing work, which has since arrived.
+        first_post: For a discussion, the ID of the student's first post. It stands in for a submission, and
+            `versions` is empty.
+        script: For a test on paper, the student's scanned pages. `versions` is empty.
+    """
+
+    versions: tuple[SubmissionRow, ...]
+    saved_grade: GradeContent | None
+    decryption_error: str
+    other_grader_row: GradeRow | None
+    autosaved: GradeContent | None
+    released_grade: GradeContent | None
+    has_signed_in: bool
+    missing_files: tuple[RequiredFile, ...]
+    is_rescored: bool = False
+    has_regrade_request: bool = False
+    has_rubric: bool = False
+    released_submission: int | None = None
+    declined_submission: Annotated[int | None, Since(2)] = None
+    saved_choice: Annotated[VersionChoice, Since(2)] = VersionChoice()
+    has_stale_zero: Annotated[bool, Since(2)] = False
+    first_post: Annotated[int | None, Since(2)] = None
+    script: Annotated[ScriptStatus, Since(2)] = ScriptStatus()
+
+    @property
+    def has_script(self) -> bool:
+        """Whether the student has a confirmed script with pages, even if this user cannot decrypt them."""
+        return bool(self.script.content.pages or self.script.error)
+
+    @property
+    def is_script_changed_since_grading(self) -> bool:
+        """Whether the student's scanned pages have changed since the draft grade was entered.
+
+        If the grade was entered before any page was scanned, the grader is assumed to have read the paper
+        itself, so scanning it later is no change. A zero is the exception, because it may have been given
+        for an absence.
+        """
+        grade = self.saved_grade
+        if grade is None or grade.is_blank or not self.has_draft_grade or self.script.error:
+            return False
+        if not self.script.saved_digest:
+            return self.has_script and grade.points == 0
+        return self.script.saved_digest != self.script.digest
+
+    @property
+    def is_script_changed_since_release(self) -> bool:
+        """Whether the grade is released, and the student does not see the script as it is now."""
+        return self.released_at is not None and self.script.differs_from_release(self.released_at)
+
+    @property
+    def is_script_changed(self) -> bool:
+        """Whether the scanned pages changed after grading or release, so staff must check them again."""
+        return self.is_script_changed_since_grading or self.is_script_changed_since_release
+
+    @property
+    def current_version(self) -> SubmissionRow | None:
+        """The student's latest submission, unless they have unsubmitted it."""
+        return next((version for version in self.versions if version.is_current), None)
+
+    @property
+    def current_submission(self) -> int | None:
+        """The ID of `current_version`, or `first_post`."""
+        version = self.current_version
+        return self.first_post if version is None else version.submission
+
+    @property
+    def counted_version(self) -> SubmissionRow | None:
+        """The version that counts, or None if the grade is for no submission."""
+        return self.find_version(self.submission)
+
+    @property
+    def version_to_grade(self) -> SubmissionRow | None:
+        """The version that counts, unless a newer one awaits grading."""
+        return self.current_version if self.is_outdated else self.counted_version
+
+    def find_version(self, submission: int | None) -> SubmissionRow | None:
+        """Return the version with this ID, if there is one."""
+        return next((version for version in self.versions if version.submission == submission), None)
+
+    def penalty_time(self, submission: int | None) -> int | None:
+        """Return the time (Unix ms) at which a version counts as submitted when its late penalty is computed.
+
+        `submission` is the ID of a version or, in a discussion, of the first post. Any other ID gives None.
+        """
+        if (version := self.find_version(submission)) is not None:
+            return version.penalty_time
+        return self.submitted if submission is not None and submission == self.first_post else None
+
+    def choice_for(self, grade: GradeContent) -> VersionChoice:
+        """Return the version that `grade` will refer to when it is saved.
+
+        If work arrives after a zero for missing work, the zero still refers to no submission until the
+        grader changes the points or scores the rubric. Editing only the feedback therefore does not turn it
+        into a zero for the new work.
+        """
+        has_total = grade.rubric is not None and grade.rubric.points is not None
+        is_scored = has_total and grade.scores != (self.latest_grade or grade).scores
+        if self.has_stale_zero and grade.points == 0 and not is_scored:
+            return VersionChoice()
+        return VersionChoice(self.submission, self.declined_submission)
+
+    def with_choice(self, choice: VersionChoice) -> "GradingRow":
+        """Return a copy of this row whose grades are saved for another version."""
+        return replace(
+            self, submission=choice.submission, declined_submission=choice.declined, has_stale_zero=False
+        )
+
+    @property
+    def latest_grade(self) -> GradeContent | None:
+        """The local autosave if there is one, otherwise the saved grade."""
+        return self.autosaved or self.saved_grade
+
+    @property
+    def has_autosave(self) -> bool:
+        """Whether there is a draft that has not been committed."""
+        return self.autosaved is not None
+
+    @property
+    def has_unreleased_changes(self) -> bool:
+        """Whether the saved grade, or the work that it refers to, differs from what the student sees."""
+        if self.is_script_changed_since_release:
+            return True
+        saved = self.saved_grade, self.saved_choice.submission
+        return self.saved_grade is not None and saved != (self.released_grade, self.released_submission)
+
+    @property
+    def is_partly_graded(self) -> bool:
+        """Whether the latest grade is blank, lacks some marks or rubric scores, or has disputed ones."""
+        grade = self.latest_grade
+        if grade is None:
+            return False
+        return grade.is_blank or awaits_marks(grade) or bool(rubric_withhold_reason(self, grade))
+
+    @property
+    def has_submitted(self) -> bool:
+        """Whether any version is neither held nor rejected, even one that the student unsubmitted."""
+        return any(version.can_count for version in self.versions)
+
+    @property
+    def over_maximum(self) -> bool:
+        """Whether the saved score exceeds the maximum, which the author's app should have prevented."""
+        return self.saved_grade is not None and (self.saved_grade.points or 0) > self.points
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether the student has submitted a newer version than the one that was graded.
+
+        This is false once staff have chosen not to count the newer version.
+        """
+        graded = self.saved_grade is not None and not self.exempt
+        return graded and self.current_submission not in (None, self.graded_submission)
+
+    def for_version(self, number: int | None) -> tuple["GradingRow", str]:
+        """Return a row for grading version `number`. With None, the grade is for no submission.
+
+        Returns:
+            The row, and a warning if the student has submitted a newer version (otherwise empty).
+
+        Raises:
+            KeyError: There is no such version, or it is held or rejected.
+        """
+        by_number = {version.number: version for version in self.versions if version.can_count}
+        version = None if number is None else by_number[number]
+        row = self
+        if version != self.counted_version:
+            row = self.with_choice(VersionChoice(None if version is None else version.submission))
+        newest = self.current_version
+        if newest is None or (version is not None and newest.number <= version.number):
+            return row, ""
+        if version is None:
+            return row, _("Version {newest} has since been submitted.").format(newest=newest.number)
+        note = _("Applies to version {n}; version {newest} has since been submitted.")
+        return row, note.format(n=version.number, newest=newest.number)
+
+
+@dataclass(frozen=True, slots=True)
+class GradingList:
+    """An assignment with a grading row for each student.
+
+    Attributes:
+        files: File lists by submission ID, for submissions that are or have been current.
+        generated: The names of tool-generated files, by submission ID.
+        hidden_names: For anonymous grading, the normalised words of all students' names and usernames.
+            Empty until `rubrics.hide_names` fills it.
+    """
+
+    row: AssignmentRow
+    course: CourseRow
+    rows: tuple[GradingRow, ...]
+    files: Mapping[int, tuple[FileEntry, ...]]
+    generated: Mapping[int, Collection[str]] = field(default_factory=dict)
+    rubric: Rubric | None = None
+    regrades: Regrades = field(default_factory=Regrades)
+    hidden_names: frozenset[str] = frozenset()
+
+
+async def load_grading_list(
+    session: Session,
+    *,
+    assignment: int,
+    previous: GradingList | None = None,
+    students: Collection[int] | None = None,
+    former: Collection[int] = (),
+) -> GradingList:
+    """Load and decrypt each student's submissions and grade for an assignment.
+
+    Args:
+        previous: An earlier result. Its file lists are reused, so that they are not decrypted again.
+        students: If given, only these students get a row.
+        former: These students get a row even if they have left the course.
+
+    Raises:
+        InvalidInputError: The assignment does not exist.
+        CannotDecryptError: The user lacks the course's keys.
+    """
+    row = await get_assignment(session, assignment)
+    course = await get_course(session, row.course)
+    only = None if students is None else tuple(students)
+    statuses, versions = await _load_work(session, assignment, only, tuple(former))
+    grades = await _load_stored_grades(session, row, statuses)
+    members = await list_members_with_keys(session, row.course, only)
+    uncommitted = await session.uncommitted_ids()
+    files = await _load_submitted_files(session, row, statuses, versions, previous)
+    rubric = await load_rubric(session, course=row.course, assignment=assignment)
+    concurrent = await load_concurrent_scores(session, [assignment], (status.student for status in statuses))
+    regrades = await load_regrades(session, course=row.course, assignment=assignment)
+    builder = _RowBuilder(
+        assignment=row,
+        grader=session.person.number,
+        versions=versions,
+        grades=grades,
+        autosaves=await _load_autosaves(session, assignment, statuses, uncommitted),
+        signed_in={member.person for member in members},
+        missing_files=files.missing,
+        rubric=rubric,
+        concurrent_scores=concurrent,
+        regrades=regrades,
+        scripts=await load_script_statuses(session, row, {status.student for status in statuses}),
+    )
+    rows = tuple(map(builder.build, statuses))
+    return GradingList(row, course, rows, files.lists, files.generated, rubric, regrades)
+
+
+async def _load_work(
+    session: Session, assignment: int, only: IdFilter, former: tuple[int, ...]
+) -> tuple[Sequence[SubmissionStatusRow], dict[int, list[SubmissionRow]]]:
+    """Return the students' statuses, and their submissions by student."""
+    accommodations = await load_accommodations(session)
+    statuses = await session.query(
+        list_assignment_statuses, assignment, session.person.number, accommodations, only, former
+    )
+    statuses = await excuse_granted_time(session, statuses)
+    submissions = await session.query(list_assignment_submissions, assignment, accommodations, only)
+    versions: dict[int, list[SubmissionRow]] = {}
+    for version in await excuse_granted_time(session, submissions):
+        versions.setdefault(version.student, []).append(version)
+    return statuses, versions
+
+
+@dataclass(frozen=True, slots=True)
+class _StoredGrades:
+    """The students' latest and released grades. Each dictionary is keyed by grade ID.
+
+    `contents` are converted to the point scale `scale`. A grade that cannot be decrypted has blank content,
+    and its reason is in `errors`.
+    """
+
+    rows: dict[int, GradeRow]
+    contents: dict[int, GradeContent]
+    errors: dict[int, str]
+    scale: PointScale
+    script_digests: dict[int, int]
+
+
+async def _load_stored_grades(
+    session: Session, assignment: AssignmentRow, statuses: Sequence[SubmissionStatusRow]
+) -> _StoredGrades:
+    # By ID, because a grade may have been replaced since the statuses were read.
+    named = {grade for status in statuses for grade in (status.grade, status.released) if grade}
+    rows = {row.grade: row for row in await session.query(list_grades_by_id, tuple(named))}
+    decrypted = await session.decryptor.decrypt_all_as_staff(list(rows.values()), GradeContent)
+    scale = statuses[0].scale if statuses else assignment.content.scale
+    contents = {}
+    errors = {}
+    script_digests = {}
+    for grade, result in zip(rows, decrypted, strict=True):
+        script_digests[grade] = grade_or_blank(result).script
+        contents[grade] = grade_or_blank(result).at_scale(scale)
+        if isinstance(result, CannotDecryptError):
+            errors[grade] = str(result)
+    return _StoredGrades(rows, contents, errors, scale, script_digests)
+
+
+@dataclass(frozen=True, slots=True)
+class _SubmittedFiles:
+    """The files of submissions. Each dictionary is keyed by submission ID.
+
+    `lists` has all the files, `generated` the names of those that a tool such as a compiler produced, and
+    `missing` the required files that the submission lacks.
+    """
+
+    lists: dict[int, tuple[FileEntry, ...]]
+    generated: dict[int, Collection[str]]
+    missing: dict[int, tuple[RequiredFile, ...]]
+
+
+async def _load_submitted_files(
+    session: Session,
+    assignment: AssignmentRow,
+    statuses: Sequence[SubmissionStatusRow],
+    versions: Mapping[int, Sequence[SubmissionRow]],
+    previous: GradingList | None,
+) -> _SubmittedFiles:
+    """Load the file lists of the current submissions, reusing those that `previous` already has."""
+    lists = dict(previous.files) if previous is not None else {}
+    generated = dict(previous.generated) if previous is not None else {}
+    current = {status.submission for status in statuses}
+    new = current - lists.keys()
+    unlisted = [version for history in versions.values() for version in history if version.submission in new]
+    lists |= await load_file_lists(session, unlisted)
+    required = assignment.content.required_files
+
+    def find_missing() -> dict[int, tuple[RequiredFile, ...]]:
+        return {key: find_missing_files(required, files) for key, files in lists.items() if key in current}
+
+    def find_generated() -> dict[int, Collection[str]]:
+        return {
+            key: classify_paths(file.name for file in files) for key, files in lists.items() if key in new
+        }
+
+    missing = await asyncio.to_thread(find_missing)
+    generated |= await asyncio.to_thread(find_generated)
+    return _SubmittedFiles(lists, generated, missing)
+
+
+async def _load_autosaves(
+    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow], uncommitted: frozenset[int]
+) -> dict[int, SavedGradeForm | None]:
+    """Return, by student, the forms on this computer that are newer than the saved grade."""
+    students = await find_grade_forms(session, assignment, [status.student for status in statuses])
+    return {
+        status.student: await load_grade_form_if_newer(
+            session,
+            assignment=assignment,
+            student=status.student,
+            grade=status.grade,
+            uncommitted=uncommitted,
+        )
+        for status in statuses
+        if status.student in students
+    }
+
+
+@dataclass(frozen=True, slots=True)
+class _RowBuilder:
+    """Combines what `load_grading_list` has loaded into one row per student."""
+
+    assignment: AssignmentRow
+    grader: int
+    versions: Mapping[int, Sequence[SubmissionRow]]
+    grades: _StoredGrades
+    autosaves: Mapping[int, SavedGradeForm | None]
+    signed_in: set[int]
+    missing_files: Mapping[int, tuple[RequiredFile, ...]]
+    rubric: Rubric | None
+    concurrent_scores: Mapping[tuple[int, int], Scores]
+    regrades: Regrades
+    scripts: Mapping[int, ScriptStatus]
+
+    def build(self, status: SubmissionStatusRow) -> GradingRow:
+        grades = self.grades
+        grade = grades.rows.get(status.grade or 0)
+        stored = grades.contents.get(status.grade or 0)
+        concurrent = self.concurrent_scores.get((self.assignment.assignment, status.student), ())
+        saved = stored and rescore_grade(stored, status.points, self.rubric, concurrent)
+        saved_choice = _saved_choice(status, grade)
+        autosaved, choice = self._read_autosave(status, saved, saved_choice)
+        row = GradingRow(
+            **asdict(status),
+            versions=tuple(self.versions.get(status.student, ())),
+            saved_grade=saved,
+            decryption_error=grades.errors.get(status.grade or 0, ""),
+            other_grader_row=None if grade is None or grade.author == self.grader else grade,
+            autosaved=autosaved,
+            released_grade=grades.contents.get(status.released or 0),
+            has_signed_in=status.student in self.signed_in,
+            missing_files=self.missing_files.get(status.submission or 0, ()),
+            is_rescored=saved != stored and status.grade not in grades.errors,
+            has_rubric=self.rubric is not None,
+            released_submission=grades.rows[status.released].submission if status.released else None,
+            has_regrade_request=bool(self.regrades.open_threads(status.student)),
+            saved_choice=saved_choice,
+            first_post=status.submission if status.is_topic else None,
+            script=self._script_status(status),
+        )
+        return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)
+
+    def _script_status(self, status: SubmissionStatusRow) -> ScriptStatus:
+        if status.student not in self.scripts:
+            return ScriptStatus()
+        return replace(
+            self.scripts[status.student],
+            saved_digest=self.grades.script_digests.get(status.grade or 0, 0),
+            released_digest=self.grades.script_digests.get(status.released or 0, 0),
+        )
+
+    def _read_autosave(
+        self, status: SubmissionStatusRow, saved: GradeContent | None, saved_choice: VersionChoice
+    ) -> tuple[GradeContent | None, VersionChoice]:
+        """Return the student's locally autosaved grade, and the version that their latest grade refers to.
+
+        The grade is None if there is no autosave, or if it does not differ from the saved grade.
+        """
+        form = self.autosaves.get(status.student)
+        if form is None:
+            return None, saved_choice
+        content = form.content.at_scale(self.grades.scale)
+        autosaved = rescore_grade(content, status.points, self.rubric, saved.scores if saved else ())
+        choice = form.choice or saved_choice
+        is_saved = autosaved == saved and choice == saved_choice
+        return (None if is_saved else autosaved), choice
+
+
+def _saved_choice(status: SubmissionStatusRow, grade: GradeRow | None) -> VersionChoice:
+    if grade is None:
+        return VersionChoice(status.submission)
+    declined = None if status.graded_submission == grade.submission else status.graded_submission
+    return VersionChoice(grade.submission, declined)
+
+
+def _with_counted_version(row: GradingRow, choice: VersionChoice, *, is_quiz: bool) -> GradingRow:
+    """Return a copy of `row` whose `submission` is the version that counts.
+
+    That is normally `choice`, the version that the latest grade refers to. The row keeps the current
+    submission for a quiz, and if a zero or a grade without points was entered before any work arrived.
+    """
+
+    def predates_work(choice: VersionChoice) -> bool:
+        return choice == VersionChoice() and row.submission is not None
+
+    has_stale_zero = any(
+        grade is not None and grade.points == 0 and predates_work(grade_choice)
+        for grade, grade_choice in ((row.saved_grade, row.saved_choice), (row.latest_grade, choice))
+    )
+    has_points = bool(row.decryption_error or (row.latest_grade and row.latest_grade.points))
+    if is_quiz or (predates_work(choice) and not has_points):
+        return replace(row, has_stale_zero=has_stale_zero)
+    return replace(row.with_choice(choice), has_stale_zero=has_stale_zero)
+
+
+def choose_version(session: Session, row: GradingRow, submission: int | None) -> GradingRow:
+    """Return a copy of `row` whose next saved grade makes `submission` the version that counts.
+
+    With None, the grade is for no submission. Choosing an earlier version also marks the current one as
+    declined, so that it no longer needs grading. Rules version 1 cannot record this, so in such a school
+    the current version still appears as ungraded.
+    """
+    is_declined = submission != row.current_submission and session.supports(VersionChoice)
+    return row.with_choice(VersionChoice(submission, row.current_submission if is_declined else None))
+
+
+async def reload_grading_rows(
+    session: Session, grading_list: GradingList, students: Collection[int]
+) -> GradingList:
+    """Return a copy of the list in which the rows of `students` are loaded again.
+
+    If one of them has joined or left the list, every row is loaded again.
+    """
+    assignment = grading_list.row.assignment
+    rows = {row.student: row for row in grading_list.rows}
+    fresh = await load_grading_list(
+        session, assignment=assignment, previous=grading_list, students=students, former=rows
+    )
+    changed = {row.student: row for row in fresh.rows}
+    if changed.keys() != rows.keys() & students:
+        return await load_grading_list(session, assignment=assignment, previous=fresh, former=rows)
+    return dataclasses.replace(fresh, rows=tuple((rows | changed).values()))
+
+
+async def load_file_lists(
+    session: Session, submissions: Sequence[SubmissionRow], *, timeout_s: float | None = 10.0
+) -> dict[int, tuple[FileEntry, ...]]:
+    """Return file lists by submission, without those that cannot be decrypted or fetched in time."""
+    decrypted = await session.decryptor.decrypt_all_as_staff(submissions, SubmissionContent)
+    readable_rows = [
+        (row, details)
+        for row, details in zip(submissions, decrypted, strict=True)
+        if isinstance(details, SubmissionContent)
+    ]
+    files = {row.submission: details.files for row, details in readable_rows if details.file_list is None}
+
+    async def fetch(row: SubmissionRow) -> None:
+        with suppress(CannotDecryptError, NodeRequestError):
+            files[row.submission] = (await open_submission(session, version=row)).files
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            await run_concurrently(
+                [row for row, details in readable_rows if details.file_list], fetch, limit=4
+            )
+    return files
+
+
+async def open_submission(session: Session, *, version: SubmissionRow) -> DecryptedSubmission:
+    """Open a student's submission with the course's staff key, to read its files.
+
+    Raises:
+        CannotDecryptError: The submission cannot be decrypted or verified.
+        NodeRequestError: Its file list is in a blob that cannot be fetched.
+    """
+    item_key = await session.decryptor.item_key_as_staff(version, SUBMISSION)
+    details = await session.decryptor.decrypt_as_staff(version, SubmissionContent)
+    return DecryptedSubmission(
+        session, version, item_key, await load_file_list(session, version, item_key, details)
+    )
+
+
+def awaits_marks(grade: GradeContent) -> bool:
+    """Return whether a quiz grade has no points because staff must still grade an answer."""
+    attempts = grade.rubric.attempts if grade.rubric else ()
+    return grade.points is None and any(attempt.points is None for attempt in attempts)
+
+
+def would_remove_points(row: GradingRow, grade: GradeContent) -> bool:
+    """Return whether releasing a partly graded quiz would take away points that the student already sees.
+
+    Such a grade has feedback but no points. It may be released only if no points were released before.
+    """
+    return awaits_marks(grade) and row.released_grade is not None and row.released_grade.points is not None
+
+
+def rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:
+    """Return why a grade's rubric scores prevent its release, or an empty string if they do not."""
+    if not row.has_rubric:  # After a rubric is removed, nobody can complete or settle its scores.
+        return ""
+    if grade.rubric is not None and grade.rubric.is_disputed:
+        return _("graders disagree")
+    if grade.points is None and any(score.selection for score in grade.scores):
+        return _("rubric incomplete")
+    return ""
+
+
+async def list_members_with_keys(session: Session, course: int, only: IdFilter = None) -> list[MemberRow]:
+    """Return the current and former members of a course who have signed in, and so have a public key."""
+    members = await session.query(list_members, course, only, former=True)
+    return [member for member in members if member.encryption is not None]
