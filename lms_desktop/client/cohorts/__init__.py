@@ -1,1 +1,5 @@
-"""Client API for school-wide classes."""
+"""Cohorts: school-wide groups of students, which the screens call classes.
+
+Linking a cohort to a course enrols all of its students. Start with `cohorts`, which creates, edits and links
+them. `year_end` archives a school year's courses and imports the next roster.
+"""

@@ -1,1 +1,6 @@
-"""Programming assignments: storing tests, running programs and turning results into grades."""
+"""Programming assignments: storing tests, running programs and turning results into grades.
+
+Start with `suites`, which stores an assignment's tests. `running.ProgramRunner` runs Python in the sandbox,
+and `autograding` uses the test results to fill the rubrics of draft grades. `tutor` turns a failed test into
+a question for the tutor.
+"""

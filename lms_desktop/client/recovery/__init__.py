@@ -1,1 +1,6 @@
-"""Reviewing and restoring the changes that disaster recovery orphaned."""
+"""Reviewing and restoring the changes that a disaster recovery lost.
+
+A recovery continues from one computer's log, which may lack the school's latest commands. Those commands are
+called orphans. Start with `lost_changes`, which shows each orphan to its author as a `LostChange`. Once the
+author confirms it, `restorer` signs a new command with the same effect.
+"""
