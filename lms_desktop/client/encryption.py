@@ -1,4 +1,12 @@
-"""End-to-end encryption of course items: plaintext formats, key wrapping and decryption."""
+"""End-to-end encryption of course items: plaintext formats, key wrapping and decryption.
+
+An item, such as a submission or a grade, is encrypted with its own symmetric item key. That key is wrapped
+(encrypted) for the staff key of the course or group, and for the student if they may read the item. A staff
+key is a key pair that the staff share. It gets a new generation when the staff changes, and each generation
+can unwrap the previous one. Plaintexts are padded, so that their size reveals little.
+
+Start with `encrypt_item` and `Decryptor`.
+"""
 
 import asyncio
 import contextlib
@@ -78,17 +86,20 @@ POST = "post"
 GRADE_FILE = "gradefile"
 """Item types for the encryption context. These values are part of the stored format."""
 QUESTION_PADDING_STEP = 2_500
-"""A question to the tutor counts as a multiple of this many bytes."""
+"""When a tutor exchange is padded, its question's size is rounded up to a multiple of this many bytes."""
 REFUSAL_BYTES = 1_580
-"""Room for any signed refusal. With one step of the question, it fills the 4 KiB bucket."""
+"""The bytes of padding that are reserved for the tutor's signed refusal, so that all refusals look alike.
+
+Together with one `QUESTION_PADDING_STEP`, this fills a padded size of 4 KiB.
+"""
 ANSWER_PADDING_STEP = 8_250
-"""Under rules version 1, every answer counts as a multiple of this many bytes."""
+"""Under rules version 1, the size of a tutor answer is rounded up to a multiple of this many bytes."""
 RECORD_OVERHEAD = 9
 """Bytes of msgpack framing around the question and answer."""
 
 
 class FileListRef(Record):
-    """The list of a large submission's `count` files: the last `size` bytes of its blob."""
+    """Locates the file list of a submission with many files. It is the last `size` bytes of the blob."""
 
     count: Count
     size: Annotated[int, Meta(ge=1, le=MAX_FILE_LIST_BYTES)]
@@ -134,10 +145,15 @@ _SCRIPT_FIELD_BYTES = 9
 
 
 class GradeContent(ItemPlaintext):
-    """The plaintext of a grade. `points` is in hundredths, or None if no score has been entered.
+    """The plaintext of a grade.
 
-    `scale` is the assignment's scale when the grade was stored. Only stored grades have one: writers set it,
-    and readers call `at_scale`. The same goes for `script`, the `page_digest` of the script that was graded.
+    `scale` and `script` are set only in a stored grade. Readers call `at_scale`, which converts the points
+    and resets both fields.
+
+    Attributes:
+        points: In hundredths, or None if no score has been entered.
+        scale: How far the assignment's points had been rescaled when the grade was stored.
+        script: For a test on paper, the `page_digest` of the scanned pages that were graded.
     """
 
     TYPE = GRADE
@@ -180,7 +196,11 @@ class GradeContent(ItemPlaintext):
         return replace(self, rubric=None).padding_size + self.rubric.padding_size
 
     def padding_size_at(self, rules_version: int) -> int:
-        """Pad like 0.1.0, which has no `script`, while the school may still have its apps."""
+        """Return the padded size in bytes under a rules version.
+
+        Version 1 leaves out the `script` field, to match release 0.1.0, which the school may still be
+        running.
+        """
         return self.padding_size if rules_version >= 2 else self.padding_size - _SCRIPT_FIELD_BYTES
 
 
@@ -234,7 +254,10 @@ class ExchangeContent(ItemPlaintext):
         return max(refusal, super().padding_size)
 
     def padding_size_at(self, rules_version: int) -> int:
-        """Pad like 0.1.0 while the school may still have its apps."""
+        """Return the padded size in bytes under a rules version.
+
+        Version 1 keeps the padding of release 0.1.0, which the school may still be running.
+        """
         if rules_version >= 2:
             return self.padding_size
         question = _round_up(len(self.ask), QUESTION_PADDING_STEP)
@@ -277,7 +300,8 @@ class Recipient:
         key: The generation of a staff key, or the version of a person's key pair.
         group: Set if this is the staff key of a group within the course.
         rules_version: The newest format that every app of the school can read.
-        erasure_stamp: For items that are written now. See `school.people.erasures`.
+        erasure_stamp: The log index of the newest known erasure, which is recorded in each item that is
+            written for this recipient. See `school.people.erasures`.
     """
 
     key: int

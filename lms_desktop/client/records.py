@@ -1,4 +1,12 @@
-"""Saves, loads, releases and deletes the declared records of `school.records`."""
+"""Saves, loads, releases and deletes the declared records of `school.records`.
+
+A record is encrypted data, such as a rubric, that needs no command or table of its own. Its address is a
+course, an assignment, a student and a slot, where 0 means that a part does not apply. The slot is a number
+whose meaning depends on the record's type. Each save adds a version, and the type's `RecordPolicy` says who
+may read and write it. Releasing a version gives a student its key.
+
+A public record of a draft assignment is under embargo: students cannot read it until the draft is published.
+"""
 
 import asyncio
 import logging
@@ -157,7 +165,10 @@ async def save_student_records(
 async def _require_known_format(
     session: Session, kind: type[RecordContent], address: RecordAddress, students: Sequence[int]
 ) -> None:
-    """Refuse to replace a newer app's version of the record at `address` of any of `students`."""
+    """Raise `UpdateRequiredError` if saving would overwrite a record that this app cannot decode.
+
+    The record at `address` is checked for each of `students`.
+    """
     course, assignment, _student, slot = address
     only = students[0] if len(students) == 1 else None
     rows = await session.query(list_records, kind.TYPE, session.person.number, course, assignment, only, slot)
@@ -225,7 +236,10 @@ async def prepare_save(  # noqa: PLR0913
 
 
 async def _autosave_secret(session: Session, course: int, stable_id: int) -> bytes | None:
-    """Return the `embargo_secret` of an assignment, or None unless it is a draft and the school has them."""
+    """Return the secret that hides a draft assignment's public records until it is published.
+
+    The result is None if the assignment is not a draft, or the school is still on rules version 1.
+    """
     if not stable_id:
         return None
     await session.refresh_settings()
@@ -271,7 +285,9 @@ async def load_records(  # noqa: PLR0913
     skip_locked: bool = False,
     published_only: bool = False,
 ) -> list[LoadedRecord[C]]:
-    """Return the records that `list_records` selects for the user.
+    """Load and decrypt a course's records of one type that the user may see.
+
+    `assignment`, `student` and `slot` filter by address, and `history` includes earlier versions.
 
     Args:
         skip_locked: Log and leave out those that the user has no working key for, as after a passphrase reset
@@ -330,7 +346,10 @@ async def decrypt_records(
 async def _decrypt_public_records(
     decryptor: Decryptor, rows: Sequence[RecordRow], kind: type[C]
 ) -> list[C | CannotDecryptError]:
-    """Those of drafts need the instructors' key."""
+    """Decrypt public records, returning the content or error for each.
+
+    The records of a draft assignment are not public yet, so they are decrypted with the staff key.
+    """
     contents = await asyncio.to_thread(lambda: [_try_public(decryptor, row, kind) for row in rows])
     embargoed = {index: row for index, row in enumerate(rows) if row.student_wrapped_key is None}
     if embargoed:
@@ -352,7 +371,8 @@ async def load_copyable_records(
 ) -> list[LoadedRecord[RecordContent]]:
     """Return the records that a copy of a course, or of one assignment, includes.
 
-    Raises like `load_records`, except for locked comments, which the copy's preview counts.
+    Raises like `load_records`, except that comment bank entries that cannot be decrypted are skipped. The
+    copy's preview tells the user how many there are.
     """
     await session.decryptor.require_current_app()
     records = []

@@ -168,7 +168,7 @@ class Session:
         self._autosaves_folder = user_data / "drafts" / school.cluster_id.hex()[:16] / str(person.number)
         self._local_autosaves: LocalAutosaveStore | None = None
         self.on_autosave_error: Callable[[ClientError], object] = log_autosave_error
-        """Is told of unreadable and failed autosaves."""
+        """Called with the error when a local autosave cannot be read or written."""
         self._client_session = random_bytes(CLIENT_SESSION_BYTES)
         self._seq = 0
         self._write_lock = asyncio.Lock()
@@ -191,7 +191,7 @@ class Session:
 
     @property
     def client_session(self) -> bytes:
-        """The ID of the client session in which this session now writes its commands."""
+        """The random ID of the numbered sequence of commands that `send` currently appends to."""
         return self._client_session
 
     # Keys
@@ -376,7 +376,10 @@ class Session:
         return max(await self.now_ms(), max(queued, default=0) + len(queued))
 
     async def erasure_stamp(self) -> int:
-        """Return the stamp for personal content that is written now (see `school.people.erasures`)."""
+        """Return the log index of the newest known erasure, to store with personal content written now.
+
+        The stamp shows whether content predates a person's erasure. See `school.people.erasures`.
+        """
         (row,) = await self.query(get_erasure_stamp)
         return row.stamp
 
@@ -392,7 +395,9 @@ class Session:
     # Writes
 
     def supports(self, value: object) -> bool:
-        """Return whether the school's rules version has a type of record, or all that a value uses."""
+        """Return whether the school's rules version allows a record type, or every field that a value
+        uses.
+        """
         return required_version(value) <= self.rules_version
 
     async def require_supported(self, value: object) -> None:

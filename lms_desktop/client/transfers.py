@@ -15,7 +15,10 @@ RATE_WINDOW_S: Final = 15.0
 MIN_SAMPLE_S: Final = 2.0
 SILENT_AFTER_S: Final = 10.0
 START_WITHIN_S: Final = 25.0
-"""The first byte may take longer, because an upload waits for its turn."""
+"""How long a transfer may wait for its first byte before it counts as stalled.
+
+This exceeds `SILENT_AFTER_S`, because an upload may have to wait for its turn.
+"""
 
 
 class TransferMeter:
@@ -101,7 +104,9 @@ class ActiveDownloads:
 
     @contextlib.contextmanager
     def track(self, name: str, total: int) -> Iterator[Callable[[int], None]]:
-        """Yield a function that takes the bytes done. The file is listed from its first call.
+        """Track a download during a `with` block, and yield a function that reports the bytes received.
+
+        The download is listed from the first call of that function until the block ends.
 
         That function raises `NodeRequestError` with the code `cancelled` once the user has cancelled.
         """

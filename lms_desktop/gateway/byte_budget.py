@@ -15,7 +15,10 @@ _MAX_WAITING_PER_ADDRESS: Final = 500
 
 
 class ByteBudget:
-    """A whole school may share an address, so each student who signs in gives back what their visit cost."""
+    """A token bucket for each IP address, which limits the bytes of static files that it downloads.
+
+    A whole school may share one address, so the cost of a visit is refunded when a student signs in.
+    """
 
     def __init__(self, limits: GatewayLimits, security_log: SecurityLog) -> None:
         self._limits = limits
@@ -25,7 +28,10 @@ class ByteBudget:
         self._waiting: Counter[str] = Counter()
 
     async def reserve(self, address: str, size: int) -> bool:
-        """Spend `size` bytes, waiting for them for up to `page_wait_s`. Returns whether they were spent."""
+        """Take `size` bytes from an address's budget, and return whether that succeeded.
+
+        If the budget is too low, wait up to `page_wait_s` for it to refill.
+        """
         address = _subscriber(address)
         if self._buckets[address].take(size):
             return True
@@ -48,7 +54,7 @@ class ByteBudget:
         self._buckets[_subscriber(address)].charge(-size)
 
     def credit_sign_in(self, address: str, student: int) -> None:
-        """Refund a visit, unless this student has had one refunded in the period of `page_credit`."""
+        """Refund the bytes of one visit to an address, at most once per student and `page_credit` period."""
         size = self._limits.page_credit.amount
         if self._credits[student].take(size):
             self.refund(address, size)

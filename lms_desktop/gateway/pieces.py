@@ -10,14 +10,17 @@ MAX_IDLE_S: Final = 300.0
 
 
 class PieceBuffer:
-    """The pieces of a student's latest chunks in one direction. It empties itself when it is not used."""
+    """Buffers the pieces of the last few file chunks that a student is uploading, or is downloading.
+
+    The buffer is emptied `MAX_IDLE_S` seconds after the last piece was added.
+    """
 
     def __init__(self) -> None:
         self._chunks: BoundedDict[bytes, dict[int, bytes]] = BoundedDict(MAX_CHUNKS)
         self._timer: asyncio.TimerHandle | None = None
 
     def put(self, digest: bytes, index: int, piece: bytes) -> None:
-        """Add a piece, if necessary in place of the chunk that was added to least recently."""
+        """Store a piece of the chunk `digest`. A full buffer drops the least recently updated chunk."""
         self._chunks[digest] = self.get(digest) | {index: piece}
         if self._timer is not None:
             self._timer.cancel()

@@ -23,7 +23,7 @@ from lms_desktop.system import filesystem
 from lms_desktop.system.subprocesses import run_subprocess
 
 MAX_CACHED_RESULTS: Final = 30
-"""A site needs about a dozen."""
+"""How many results the build cache keeps. One build of the site produces about a dozen."""
 TIMEOUT_S: Final = 900
 _PYC_MTIME: Final = slice(8, 12)  # PEP 552
 
@@ -46,9 +46,10 @@ def find_nodejs() -> Path | None:
 
 
 class Precompiler:
-    """Runs the steps, or takes their results from the folder `cache`. Methods block.
+    """Compiles and compresses the web page's files with Node.js, and caches the results in `cache`.
 
-    They return None if there is neither a result nor `nodejs`, and raise `SiteError` or `OSError`.
+    The methods block. They return None if no result is cached and `nodejs` is missing, and raise `SiteError`
+    or `OSError` on failure.
     """
 
     def __init__(self, nodejs: Path | None, cache: Path) -> None:

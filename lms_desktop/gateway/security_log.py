@@ -10,13 +10,13 @@ from typing import Final
 
 WINDOW_S: Final = 3600
 MAX_NETWORKS: Final = 20
-"""For each kind of event in a window. Further networks are counted together."""
+"""How many networks are counted separately for each kind of event in a window. The rest share one count."""
 
 log = logging.getLogger(__name__)
 
 
 class SecurityEvent(StrEnum):
-    """The values are the log's wording."""
+    """A kind of suspicious activity. Each value is the text that appears in the log."""
 
     BYTE_BUDGET = "download over the byte budget"
     REQUEST_RATE = "request over the rate limit"

@@ -1,6 +1,7 @@
-"""Gives a finished element tree its text directions and isolates. See `text.bidi`.
+"""Adds text directions and Unicode isolates to an element tree, for right-to-left text (see `text.bidi`).
 
-An element with `dir="auto"` holds course content. A browser would go by its first letter alone.
+Screens mark course content with `dir="auto"`. Its direction is decided here, because a browser would look
+only at the first letter.
 """
 
 import re
@@ -16,7 +17,7 @@ from lms_desktop.web.elements import Element
 _OPAQUE: Final = ("code", "kbd", "math", "pre", "svg", "textarea")
 _INLINE: Final = re.compile("a|b|br|code|del|em|i|ins|kbd|mark|math|s|small|span|strong|su[bp]|u")
 _INHERITING: Final = re.compile("h1|li|t(body|head|foot|[dhr])")
-"""These stay in line with their list, table or Back button."""
+"""The tags that inherit their direction, so that they stay aligned with their list, table or Back button."""
 
 
 def with_directions(element: Element, *, is_course_rtl: bool) -> Element:
@@ -75,7 +76,7 @@ def _texts(nodes: Iterable[Element | str]) -> Iterator[str]:
 
 
 class _MarkInserter:
-    """Inserts marks at their offsets in `_texts`, across inline elements."""
+    """Inserts Unicode direction marks into inline elements, at offsets in the text that `_texts` yields."""
 
     def __init__(self, marks: deque[Mark]) -> None:
         self._marks = marks

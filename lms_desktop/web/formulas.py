@@ -85,6 +85,6 @@ def _move_styles_to_cells(table: ElementTree.Element) -> None:
 
 
 def _entry(values: str, index: int) -> str:
-    """Return an entry of a MathML list, whose last one repeats."""
+    """Return an entry of a space-separated MathML attribute. An index past the end gives the last entry."""
     entries = values.split() or [""]
     return entries[min(index, len(entries) - 1)]

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple, Protocol
 from lms_desktop.file_types import file_extension
 
 MAX_PIXELS: Final = 3_200_000
-"""About 1550 by 2070, or 180 dots per inch for a sheet of A4."""
+"""The most pixels in a reduced photo: about 1550 by 2070, or 180 dots per inch for a sheet of A4."""
 JPEG: Final = "image/jpeg"
 PNG: Final = "image/png"
 
@@ -27,7 +27,7 @@ class ReducedImage(NamedTuple):
 
 
 class PhotoEditor(Protocol):
-    """Works offline. Media types are `JPEG` or `PNG`."""
+    """Shrinks, rotates and combines images in the browser, even offline. Media types are `JPEG` or `PNG`."""
 
     async def reduce(self, data: bytes, media_type: str, turns: int) -> ReducedImage | None:
         """Copy an image, turned clockwise by quarter `turns`. Returns None if it cannot be decoded."""

@@ -31,7 +31,10 @@ class ScreenCopy(msgspec.Struct):
 
 
 def take_copy(screen: Element) -> Element | None:
-    """Remove the marks from a screen and return what may be stored of it, or None if nothing is marked."""
+    """Return the parts of a screen that are marked as `storable`, with its heading, or None if none are.
+
+    The markers are removed from `screen` in place.
+    """
     if (copy := _marked(screen)) is not None:
         copy.children[:0] = [child for child in _child_elements(screen) if child.tag == "header"]
     return copy
@@ -40,7 +43,11 @@ def take_copy(screen: Element) -> Element | None:
 def storable_badges(
     status: SubmissionStatusRow | None, badges: list[tuple[str, str]]
 ) -> list[tuple[str, str]]:
-    """Return the (text, tone) badges for a copy, which reveals no grade, returned work or exemption."""
+    """Return the (text, tone) status badges that may be stored on the device.
+
+    A stored screen must not reveal a grade, a request to resubmit or an exemption. In those cases the badge
+    says at most that work was submitted.
+    """
     if status is None or (status.released is None and not status.needs_resubmission and not status.exempt):
         return badges
     done = _("Posted") if status.is_topic else _("Submitted")
@@ -61,7 +68,7 @@ def _child_elements(element: Element) -> list[Element]:
 
 
 class ScreenCache:
-    """The most recently saved copies, by address. If the storage fails, it acts as if it were empty."""
+    """Stores recent screens on the device, by address. If the storage fails, the cache acts as if empty."""
 
     def __init__(self, storage: DeviceStorage) -> None:
         self._storage = storage
@@ -91,7 +98,10 @@ class ScreenCache:
                 await self._storage.write(dict.fromkeys(keys))
 
     async def _evict(self) -> None:
-        """Delete several of the oldest copies at once, since finding them means reading all."""
+        """Delete the oldest copies if there are more than `MAX_COPIES`.
+
+        Several are deleted at once, because finding the oldest means reading every copy.
+        """
         keys = await self._storage.names(_PREFIX)
         if len(keys) > MAX_COPIES:
             times = {key: copy.saved for key in keys if (copy := await self._read(key))}

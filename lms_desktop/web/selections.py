@@ -43,7 +43,7 @@ class PhotoFormat(IntEnum):
     """How the images of a selection are sent."""
 
     REDUCED = 0
-    """As separate files. Only photos and rotated images are changed."""
+    """Images are sent as separate files. Only photos and rotated images are replaced by reduced copies."""
     PDF = 1
     ORIGINAL = 2
 
@@ -97,7 +97,7 @@ class StoredSelection(Record):
 
     @property
     def images(self) -> list[SelectedFile]:
-        """The files that can be pages, in the student's order."""
+        """The images that the browser can decode, and so combine into a PDF, in the student's order."""
         return [file for file in self.files if file.reduced]
 
     @property
@@ -144,7 +144,9 @@ class SelectionStore:
         self._lock = asyncio.Lock()
 
     async def load_all(self) -> dict[int, StoredSelection]:
-        """Return the unsubmitted selections by assignment, and delete those whose upload has left."""
+        """Return the unsubmitted selections by assignment, and delete those whose upload is no longer
+        queued.
+        """
         try:
             prefix = f"{await self._owner()}selection/"
         except SignInError:  # this browser has never been paired
@@ -161,7 +163,10 @@ class SelectionStore:
     async def add(
         self, assignment: int, title: str, pdf_name: str, file: ChosenFile, *, is_from_camera: bool = False
     ) -> None:
-        """Add a file. It replaces its namesake, but an image never does, because cameras reuse names."""
+        """Add a file to an assignment's selection, replacing any file of the same name.
+
+        An image gets a numbered name instead of replacing another, because cameras reuse names.
+        """
         async with self._lock:
             old = await self._load(assignment)
             default = PhotoFormat.PDF if pdf_name else PhotoFormat.REDUCED
@@ -366,5 +371,5 @@ def _as_pdf(images: Sequence[SelectedFile], name: str) -> OutgoingFile:
 
 
 def _fingerprint(images: Sequence[SelectedFile]) -> bytes:
-    """Stand in for the hash of a file that is not built yet."""
+    """Return a placeholder for the hash of a PDF or rotated image that has not been built yet."""
     return hashlib.sha256(b"".join(map(encode, images))).digest()

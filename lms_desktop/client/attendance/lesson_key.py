@@ -9,7 +9,8 @@ from lms_desktop.school.attendance.attendance import SLOTS_PER_DAY
 class LessonKey(NamedTuple):
     """A day in the school's time zone, and a lesson's number on that day, from 1.
 
-    It determines the record's slot, so teachers who cannot reach each other still mark the same lesson.
+    The key determines the slot under which the lesson's record is stored, so teachers who cannot reach each
+    other still mark the same lesson.
     """
 
     day: date
@@ -17,11 +18,11 @@ class LessonKey(NamedTuple):
 
     @property
     def slot(self) -> int:
-        """The slot of the lesson's record. Slots sort like keys."""
+        """The number under which the lesson's record is stored. Slots sort in the same order as keys."""
         return self.day.toordinal() * SLOTS_PER_DAY + self.number
 
     @classmethod
     def from_slot(cls, slot: int) -> "LessonKey":
-        """Invert `slot`."""
+        """Return the key of the lesson whose record is stored under `slot`."""
         ordinal, number = divmod(slot, SLOTS_PER_DAY)
         return cls(date.fromordinal(ordinal), number)

@@ -18,10 +18,13 @@ from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Record
 
 
 class MarkSheet(Record):
-    """Marks that are entered in one lesson, and what the teacher had seen at first. See `LessonChange`.
+    """The attendance marks that a teacher has entered for one lesson, as autosaved on this computer.
+
+    The sheet also notes which saves the teacher had seen when they began, so that saving it replaces only
+    those. `LessonChange` describes these fields.
 
     Attributes:
-        sent: The version that saves it, once that is in the outbox.
+        sent: The record ID of the command that saves the sheet, or None until that command is in the outbox.
     """
 
     SINCE = 2
@@ -39,7 +42,7 @@ class MarkSheet(Record):
 
     @property
     def is_only_copy(self) -> bool:
-        """See `client.local_autosaves`."""
+        """Whether the marks exist only in this autosave, because they have not been sent yet."""
         return self.sent is None
 
     @property
@@ -53,13 +56,13 @@ class MarkSheet(Record):
         return replace(self, marks=tuple(StudentMark(*change) for change in changes.items()))
 
     def without_erased(self, register: Register) -> "MarkSheet":
-        """Return a copy without the students who were erased after it was begun."""
+        """Return a copy without the students whose data was erased after the sheet was begun."""
         erased = {row.person for row in register.erasures if row.covers(self.log_time, self.erasure_stamp)}
         return replace(self, marks=tuple(entry for entry in self.marks if entry.student not in erased))
 
 
 def blank_sheet(register: Register, key: LessonKey) -> MarkSheet:
-    """Begin to mark a lesson as it is in `register`."""
+    """Return an empty sheet for a lesson, based on the saves of that lesson that `register` has."""
     return MarkSheet(key.slot, register.lesson(key).versions, register.log_time, register.erasure_stamp)
 
 
@@ -77,7 +80,7 @@ def autosave_sheet(session: Session, course: int, sheet: MarkSheet) -> None:
 
 
 def discard_sheet(session: Session, course: int, sheet: MarkSheet) -> None:
-    """Undo `autosave_sheet`."""
+    """Delete a sheet's autosave from this computer."""
     session.local_autosaves.save_soon(_autosave_name(course, sheet), None)
 
 
@@ -92,7 +95,7 @@ async def load_unsaved_sheets(session: Session, register: Register) -> dict[Less
 
 
 async def _settle_sent_sheets(session: Session, course: int) -> None:
-    """Forget the sheets whose save has committed, and make those that were rejected unsaved again."""
+    """Delete the autosaves of sheets whose save has committed, and mark rejected sheets as unsaved."""
     autosaves = session.local_autosaves
     kept = await autosaves.load_all(_autosave_prefix(course), MarkSheet)
     sent = {sheet.sent: sheet for sheet in kept.values() if sheet.sent is not None}
@@ -110,7 +113,9 @@ async def _settle_sent_sheets(session: Session, course: int) -> None:
 
 
 async def save_marks(session: Session, register: Register, sheet: MarkSheet) -> WriteResult:
-    """Save a sheet with one command, whose size does not depend on the marks. A new lesson is created.
+    """Save a sheet's attendance marks, and create the lesson if it does not exist yet.
+
+    One command lists every enrolled student, so its size does not reveal the marks.
 
     Marks of students who were not enrolled on that day would never count, and are not stored.
 

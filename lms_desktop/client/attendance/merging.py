@@ -1,4 +1,4 @@
-"""Combines the saves of one lesson. Pure.
+"""Merges the attendance that teachers saved for one lesson, possibly concurrently. It performs no I/O.
 
 Each student's mark is a multi-value register (Shapiro et al., 2011): a save replaces only the marks that its
 author had seen. Concurrent marks that differ are all kept until a later save replaces them.
@@ -39,7 +39,7 @@ class Lesson:
     Attributes:
         exists: False if it was never saved, or is deleted.
         versions: The IDs of all its saves.
-        is_pending: One of them is waiting in this computer's outbox.
+        is_pending: One of the saves is still waiting in this computer's outbox.
     """
 
     key: LessonKey
@@ -55,7 +55,10 @@ class Lesson:
 
 
 def merge_saves(key: LessonKey, saves: Sequence[LessonSave]) -> Lesson:
-    """Return the lesson that these saves describe. Their order affects only that of `Lesson.disputes`."""
+    """Merge all the saves of a lesson into its current attendance.
+
+    The order of `saves` affects only the order in which results are listed, never a student's mark.
+    """
     deleted: set[int] = set()
     for save in saves:
         if save.action is LessonAction.DELETE and not any(_cancels(other, save) for other in saves):
@@ -81,7 +84,10 @@ def _cancels(save: LessonSave, deletion: LessonSave) -> bool:
 
 
 def _current_marks(saves: Sequence[LessonSave]) -> dict[int, list[LessonSave]]:
-    """Return, by student, the saves whose mark nobody has replaced. Clearing loses to a concurrent mark."""
+    """Return, by student, the saves whose mark no later save has replaced.
+
+    If one teacher clears a mark while another sets it concurrently, the mark that was set wins.
+    """
     current = defaultdict(list)
     for save in saves:
         replaced = {student for later in saves if save.item in later.seen for student in later.marks}

@@ -32,7 +32,7 @@ from lms_desktop.wire import Record
 
 RECENT_LESSONS: Final = 10
 COUNTED_MARKS: Final = (Mark.PRESENT, Mark.LATE, Mark.ABSENT, Mark.EXCUSED, None)
-"""The marks that totals list. None is a disagreement."""
+"""The kinds of mark that totals count. None stands for a lesson on which teachers' marks disagree."""
 _ALWAYS: Final = ((date.min, date.max),)
 _MARK_LABELS: Final = {
     Mark.UNMARKED: N_("Unmarked"),
@@ -77,7 +77,10 @@ class AttendanceSummary:
 
     @property
     def rate(self) -> Fraction | None:
-        """The share of the unexcused lessons that they attended, even late. None if there are none."""
+        """The fraction of lessons that the student attended, on time or late, or None if none count.
+
+        Excused absences and disputed marks are left out.
+        """
         expected = self.marked - self.excused
         return Fraction(self.present + self.late, expected) if expected else None
 
@@ -114,7 +117,11 @@ class Attendee:
         return any(first <= day <= last for first, last in self.periods)
 
     def is_listed_in(self, lesson: Lesson) -> bool:
-        """Return whether they are on a lesson's class list: unless marked, not on the day that they left."""
+        """Return whether the student appears on a lesson's class list.
+
+        A student is listed while enrolled. On the day that they left, they are listed only if they have a
+        mark.
+        """
         day = lesson.key.day
         if lesson.mark_of(self.student) is Mark.UNMARKED:
             return any(first <= day < last for first, last in self.periods)
@@ -135,8 +142,9 @@ class Register:
     Attributes:
         attendees: Sorted by name.
         records: Every lesson that was ever saved, deleted ones included, oldest first.
-        log_time: The cluster time when it was loaded. It and `erasure_stamp` are for the next `LessonChange`.
-        erasures: Those of the course's current and former students.
+        log_time: The cluster time when the register was loaded. The next `LessonChange` carries this time and
+            `erasure_stamp`, so that readers can tell whether its marks predate a student's erasure.
+        erasures: The latest erasure of each current or former student.
     """
 
     course: int
@@ -152,7 +160,7 @@ class Register:
         return [lesson for lesson in self.records.values() if lesson.exists]
 
     def lesson(self, key: LessonKey) -> Lesson:
-        """Return a lesson, which is blank unless it exists."""
+        """Return the lesson with this key, or a lesson without marks if it was never saved."""
         return self.records.get(key) or merge_saves(key, ())
 
     def last_number(self, day: date) -> int:
@@ -209,7 +217,7 @@ class QueuedLessonChange(Record):
 
 
 def queued_prefix(course: int) -> str:
-    """Return how the names of a course's `QueuedLessonChange` edits start."""
+    """Return the name prefix under which a course's `QueuedLessonChange` records are kept locally."""
     return f"attendance/{course}/"
 
 
@@ -241,9 +249,11 @@ async def load_attendance(
 async def load_recent_attendance(
     session: Session, course: CourseRow, first: date
 ) -> dict[int, AttendanceSummary]:
-    """Like `load_attendance`, but only `AttendanceSummary.recent` of the current students is complete.
+    """Return the current students' attendance in recent lessons, from day `first` at the earliest.
 
-    If they all have a mark in each of the last `RECENT_LESSONS` lessons, earlier ones are not decrypted.
+    This is a cheaper form of `load_attendance`. If every student has a mark in each of the last
+    `RECENT_LESSONS` lessons, earlier lessons are not decrypted. Rely only on `AttendanceSummary.recent`,
+    because the totals may be incomplete.
     """
     if not (course.is_staff and session.supports(LessonChange)):
         return {}
@@ -279,7 +289,10 @@ async def load_register(
 
 
 async def _load_attendees(session: Session, course: int) -> tuple[list[Attendee], dict[int, LastErasureRow]]:
-    """Return the attendees, except erased ones who have left, and the erasures by student."""
+    """Return a course's students, and the latest erasure of each by student ID.
+
+    Former students whose data has been erased are left out of the list.
+    """
     rows = await session.query(list_attendees, course)
     erasures = await session.query(list_last_erasures, tuple(row.student for row in rows))
     erased = {erasure.person: erasure for erasure in erasures if erasure.timestamp}
@@ -290,7 +303,7 @@ async def _load_attendees(session: Session, course: int) -> tuple[list[Attendee]
 async def _load_lessons(
     session: Session, course: int, first: date, last: date, erased: Mapping[int, LastErasureRow]
 ) -> list[Lesson]:
-    """Return them oldest first, including deleted ones, which have no marks."""
+    """Return the lessons from day `first` to day `last`, oldest first. Deleted lessons have no marks."""
     slots = range(LessonKey(first).slot, LessonKey(last, MAX_LESSONS_PER_DAY).slot + 1)
     saves = await _load_saves(session, course, slots, erased)
     return [merge_saves(LessonKey.from_slot(slot), saves[slot]) for slot in sorted(saves)]

@@ -13,7 +13,7 @@ from lms_desktop.school.machines.machines import list_laptops
 
 REPORT_INTERVAL_MS: Final = 5 * 60_000
 VALID_MS: Final = REPORT_INTERVAL_MS + 60_000
-"""How long a computer that was switched off still suggests its student."""
+"""How long a report counts. A student whose computer is switched off appears signed in until it expires."""
 TOPIC: Final = "signed-in"
 _SUBJECT: Final = 1  # 0 would match every subject
 _SIGNED_IN: Final = b"\x01"  # Not encrypted: the value's author and time say as much.

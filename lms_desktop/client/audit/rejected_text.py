@@ -39,14 +39,17 @@ _RECORDS: Final[dict[str, type[RegradeRequest | RegradeReply]]] = {
 
 @dataclass(frozen=True, slots=True)
 class RejectedText:
-    """What the user wrote, under a heading that says for whom."""
+    """The text of a rejected message, post or request, with a heading that names its intended readers."""
 
     heading: str
     text: str
 
 
 def has_text(row: RejectionRow) -> bool:
-    """Return whether a rejected command has a text to give back that no erasure has overtaken."""
+    """Return whether a rejected command contains text that can be shown to its author again.
+
+    Text that was rejected because it predates an erasure of personal data is never shown.
+    """
     is_text = row.kind in _COMMANDS or row.record_type in _RECORDS
     return is_text and row.code != Outcome.WRITTEN_BEFORE_ERASURE
 

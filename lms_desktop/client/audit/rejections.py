@@ -43,7 +43,10 @@ _REASONS: Final[dict[int, str]] = {
     Outcome.SUBMISSION_TOO_LARGE: N_("The files exceeded the assignment's size limit."),
     Outcome.QUOTA_EXCEEDED: N_("The storage limit had been reached."),
 }
-"""For a reader who comes later, and may not be the author. Other outcomes use their own message."""
+"""Reasons for rejection, worded for someone who reads them later and may not be the command's author.
+
+Outcomes that are not listed use their standard message.
+"""
 _PREVENTS_RESUBMISSION: Final = frozenset(
     {
         Outcome.NOT_ENROLLED,
@@ -101,7 +104,7 @@ def describe_reason(code: int) -> str:
 
 
 def describe_key_warning(version: SubmissionRow) -> str:
-    """Warn staff about rejected work that an old key signed, or return an empty string."""
+    """Return a warning for staff if a submission was signed with a key that has been replaced, or ""."""
     warning = _(
         "Anyone who knew the student's old passphrase could have written this. Check with the student."
     )

@@ -13,7 +13,7 @@ from lms_desktop.school.outcomes import Outcome
 
 
 class ErasureInterruptedError(ClientError):
-    """A bulk erasure lost its quorum or its node. Repeating it finishes it."""
+    """A bulk erasure stopped because the quorum or the local node was lost. Run it again to finish."""
 
     def __init__(self, done: int, total: int) -> None:
         message = _("Erasure stopped because the school cannot be reached. Finished: {done} of {total}.")
@@ -61,7 +61,8 @@ async def erase_leavers(
     """Erase the data and names of previewed leavers, one at a time. It is safe to cancel and to repeat.
 
     Returns:
-        Those who were skipped, because they have returned, are erased already or are no longer overdue.
+        The students who were skipped, because they have been reactivated, are erased already or are no longer
+        past the retention period.
 
     Raises:
         ErasureInterruptedError: There is no quorum, or the node has stopped.
@@ -88,7 +89,10 @@ async def erase_leavers(
 
 
 async def _erase_leaver(session: Session, leaver: OverdueLeaverRow, reason: str) -> bool:
-    """Return whether all of it has committed. The name goes last, which keeps them listed until then."""
+    """Erase one former student's data, and return whether every step has committed.
+
+    The name is erased last, so that a student whose erasure is interrupted stays on the list of leavers.
+    """
     person = leaver.person
     departure = leaver.departure
     content = await find_personal_content(session, person=person)

@@ -37,7 +37,7 @@ from lms_desktop.school.tutor.tutor import TutorConfigure, TutorSettingRow, list
 
 @dataclass(frozen=True, slots=True)
 class ItemCopy:
-    """An item as it is to enter a course.
+    """An item that is about to be copied into a course, with its position and visibility there.
 
     Attributes:
         content: With its new dates.
@@ -55,7 +55,9 @@ class ItemCopy:
 
 
 class Copier:
-    """Adds to one course what it lacks. Call `settle_outbox` first, so that it sees all earlier writes.
+    """Writes copied items and records into one course, skipping any that the course already has.
+
+    Call `settle_outbox` first, so that all earlier writes have committed and are not repeated.
 
     Every method raises like `commit`.
     """
@@ -111,10 +113,10 @@ class Copier:
         await commit(self._session, sent)
 
     async def add_tutor_setting(self, setting: TutorSettingRow, assignment: int, offset: timedelta) -> None:
-        """Give an assignment, or the course if that is 0, a tutor setting unless it has one.
+        """Copy a tutor setting to an assignment or to the course, unless the target already has one.
 
         Args:
-            assignment: Its current ID.
+            assignment: The current ID of the target assignment, or 0 for the whole course.
             offset: How much later the setting starts and ends.
         """
         stored = await self._session.query(list_stored_tutor_settings, self._course)
@@ -135,9 +137,10 @@ class Copier:
 
 
 class UnfinishedCopy:
-    """The ID that a new course or a duplicate was given, kept on this computer until it is complete.
+    """Remembers on this computer the ID of a course or item that is being copied, until the copy is done.
 
-    Nothing else tells a retry from the wish for a second copy.
+    If the copy is interrupted, repeating the request finds the ID and completes the same copy. Without the
+    ID, a retry would look like a request for a second copy.
     """
 
     def __init__(self, session: Session, *request: int | str) -> None:
@@ -145,7 +148,10 @@ class UnfinishedCopy:
         self._name = "/".join(["unfinished-copy", *map(str, request)])
 
     async def find(self) -> int | None:
-        """Return the ID that an interrupted run of the same request chose. It may not have been written."""
+        """Return the ID that an interrupted run of the same request chose, or None.
+
+        That run may have stopped before it created anything with this ID.
+        """
         saved = await self._autosaves.load(self._name, SavedText)
         return None if saved is None else int(saved.text)
 

@@ -1,7 +1,7 @@
-"""Takes the time that staff granted in quizzes out of lateness.
+"""Corrects the lateness of quiz submissions for the extra time that staff granted to a student.
 
-Nodes must not learn who has extra time. So their rows ignore it, no query depends on it, and the app
-corrects the rows afterwards.
+Nodes must not learn who has extra time, so their queries calculate lateness without it. The app decrypts the
+extra time and corrects the query results afterwards.
 """
 
 from collections import defaultdict
@@ -44,7 +44,10 @@ async def load_granted_time(
 
 
 async def excuse_granted_time(session: Session, rows: Sequence[R]) -> list[R]:
-    """Return `rows`, marking as on time those that are late only by time that their late policy excuses."""
+    """Return `rows`, with submissions that are late only because of granted time marked as on time.
+
+    This applies only in courses whose late policy excuses granted time.
+    """
     late = [row for row in rows if row.is_late]
     attempts = await _load_counted_times(
         session, {row.assignment for row in late}, {row.student for row in late}, late_only=True
@@ -86,7 +89,7 @@ async def _load_counted_times(
 async def _load_extra_times(
     session: Session, course: int, students: Collection[int]
 ) -> dict[int, ExtraTime | None]:
-    """Return the records of those of `students` who have one. None is one that cannot be decrypted."""
+    """Return the `ExtraTime` of each student who has such a record, or None if it cannot be decrypted."""
     only = next(iter(students)) if len(students) == 1 else None
     rows = await session.query(list_records, ExtraTime.TYPE, session.person.number, course, 0, only)
     rows = [row for row in rows if row.student in students]
@@ -99,7 +102,10 @@ async def _load_extra_times(
 
 
 def _counted_time(row: AttemptTimeRow, extra_percent: int) -> int:
-    """Take off the granted minutes. An attempt that began after the due date remains late."""
+    """Return when an attempt counts as submitted (Unix ms), after subtracting the granted minutes.
+
+    The result is never before the attempt's start, so an attempt that began after the due date remains late.
+    """
     minutes = allowed_minutes(row.quiz, extra_percent) - row.quiz.minutes + row.granted_minutes
     earliest = min(row.started, row.first_submitted)
     return max(earliest, row.first_submitted - minutes * MINUTE)

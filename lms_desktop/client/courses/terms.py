@@ -16,7 +16,7 @@ from lms_desktop.school.limits import MAX_NUMBER
 
 SUGGESTED_LENGTH = timedelta(weeks=13)
 YEAR_SHIFT = timedelta(weeks=52)
-"""Whole weeks, so that terms keep their days of the week."""
+"""How far terms move for the next school year. It is whole weeks, so that they keep their weekdays."""
 
 
 async def load_terms(session: Session, *, deleted: bool = False) -> list[SchoolTerm]:
@@ -64,7 +64,7 @@ async def save_terms(
     """Add, change, delete or restore terms together, and wait until that has committed.
 
     Args:
-        terms: Those that equal their version in `loaded` are not sent.
+        terms: The edited terms. A term that equals its version in `loaded` is not sent.
         loaded: The terms as they were before the user edited them.
 
     Raises:
@@ -127,7 +127,10 @@ def shift_term(terms: Sequence[SchoolTerm], chosen: int | None, days: int) -> in
 
 
 def shift_scheme_terms(scheme: GradingScheme, terms: Sequence[SchoolTerm], days: int) -> GradingScheme:
-    """Apply `shift_term` to a scheme. The weights are kept only if each one gets a term of its own."""
+    """Return a grading scheme for a course copy that is `days` later, with its terms moved by `shift_term`.
+
+    Term weights are dropped unless every weighted term maps to a different new term.
+    """
     rules = tuple(replace(rule, term=shift_term(terms, rule.term, days)) for rule in scheme.rules)
     old = {term.id: weight for term in terms if (weight := scheme.term_weight(term.id)) is not None}
     new = {shift_term(terms, term, days): weight for term, weight in old.items()}

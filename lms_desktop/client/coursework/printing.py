@@ -34,7 +34,7 @@ from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.wire import encode
 
 VERSION_LENGTH: Final = 5
-"""Characters of base 32."""
+"""The length, in base 32 characters, of the version code that is printed in a quiz's title."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ class PrintSource:
 
     @property
     def fingerprint(self) -> bytes:
-        """See `PrintRun.questions`."""
+        """Identifies the quiz's current questions, for `PrintRun.questions`. Empty unless it is a quiz."""
         return b"" if self.questions is None else self.questions.fingerprint
 
     @property
@@ -79,7 +79,13 @@ class PrintSource:
 
 @dataclass(frozen=True, slots=True)
 class PrintChoices:
-    """What the teacher asked for. `pdf` is their own test, for an assignment."""
+    """The teacher's choices for a print run.
+
+    Attributes:
+        students: The students who get a copy with their name.
+        spares: The number of copies without a name.
+        pdf: The teacher's own test paper. It is not used for a quiz.
+    """
 
     students: Collection[int]
     spares: int
@@ -165,7 +171,7 @@ async def prepare_run(
 
 
 async def store_run(session: Session, run: PreparedRun) -> WriteResult:
-    """Store where everything is printed. Without a quorum, that waits on disk in the outbox.
+    """Save a print run's layout, which is needed to read its scans. It can wait in the outbox.
 
     Raises:
         ClientError: See `save_print_run`.
@@ -200,13 +206,19 @@ def _distinct_names(
 
 
 def _version(key: QuizKey, seed: bytes) -> str:
-    """Return a code that two draws share only if they show the same questions and options in one order."""
+    """Return the version code of the questions that `seed` draws.
+
+    Two papers have the same code only if they show the same questions and options in the same order.
+    """
     prompts = [replace(prompt.as_asked(), item=0) for prompt in key.content().draw(seed)]
     return b32encode(sha256(encode(prompts)).digest()).decode()[:VERSION_LENGTH]
 
 
 def _mark_withdrawn(key: QuizKey, withdrawn: Collection[int]) -> QuizKey:
-    """As on a computer, a withdrawn question keeps its number, so earlier question papers still fit."""
+    """Return the quiz with a notice at the start of each withdrawn question.
+
+    The questions are not removed, so that the numbering still matches papers that were printed earlier.
+    """
     notice = _("Your instructor withdrew this question. You can skip it.")
     items = (
         replace(item, text=f"**{notice}**\n\n{item.text}") if index in withdrawn else item

@@ -1,4 +1,8 @@
-"""Opens topic keys, and encrypts and decrypts posts with them."""
+"""Opens topic keys, and encrypts and decrypts posts with them.
+
+A topic is a class discussion, and a topic key is a symmetric key that its class shares. Each version of a
+post is encrypted with its own item key. The post's class key is that item key, wrapped with a topic key.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -28,7 +32,7 @@ class MissingTopicKeyError(CannotDecryptError):
 
 
 class DamagedPostError(CannotDecryptError):
-    """A post is not what an unmodified app would have written."""
+    """A post cannot be decrypted or decoded, because it is corrupt or was written by a modified app."""
 
     def __init__(self) -> None:
         super().__init__(_("This post is damaged and cannot be read."))
@@ -42,7 +46,7 @@ class TopicKey:
     secret: bytes = field(repr=False)
 
     def wrap(self, item_key: bytes, context: EncryptionContext) -> WrappedKey:
-        """Return the class key of the post that has this item key and context."""
+        """Wrap a post's item key with this topic key, so that the class can read the post."""
         return WrappedKey(self.key, wrap_for_class(item_key, self.secret, context))
 
 
@@ -81,7 +85,10 @@ class TopicKeyring:
         return await self.open(self._newest.key)
 
     async def current_if_authentic(self) -> TopicKey | None:
-        """Like `current`, but on a paired device only if staff signed it. A gateway could forge a key."""
+        """Return the key for new posts like `current`, but on a paired device only if staff signed it.
+
+        The device gets keys from the gateway, which could otherwise substitute a key that it knows.
+        """
         signers = await self._session.decryptor.pinned_signers()
         row = self._newest
         if row is None or signers is None:
@@ -129,9 +136,10 @@ class TopicKeyring:
 async def prepare_version(
     session: Session, topic: TopicRow, keys: Sequence[TopicKeyRow], text: str
 ) -> Callable[[CommandRef], tuple[EncryptedItem, WrappedKey | None]]:
-    """Return a function that encrypts the user's text for a command, and gives its content and class key.
+    """Return a function that encrypts the text of a post, given the ID of the command that will carry it.
 
-    There is no class key if the topic holds the post or the user has no current topic key.
+    The function returns the encrypted text, and its key wrapped for the class. The wrapped key is None if the
+    post must wait for staff to approve or reveal it, or if the user has no current topic key.
     """
     is_held = topic.holds_posts and not topic.is_staff
     staff, topic_key = await asyncio.gather(

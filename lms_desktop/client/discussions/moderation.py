@@ -20,7 +20,7 @@ from lms_desktop.school.discussions.topics import get_topic
 
 
 async def approve_posts(session: Session, *, assignment: int, rows: Sequence[TopicPostRow]) -> WriteResult:
-    """Let the class read exactly these versions, of which there may be up to `MAX_POSTS_PER_COMMAND`.
+    """Let the class read these versions of posts. Pass at most `MAX_POSTS_PER_COMMAND` rows.
 
     Raises:
         CannotDecryptError: The user cannot decrypt any of them, or has no current topic key.

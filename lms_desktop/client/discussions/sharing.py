@@ -163,7 +163,10 @@ async def _update_topic(
     unshared: Sequence[TopicPostRow],
     now: int,
 ) -> None:
-    """An outdated key of a topic that has ended is replaced only when there is a post to share."""
+    """Distribute a topic's keys to its audience, and share the `unshared` posts with the class.
+
+    If the topic has ended, an outdated key is replaced only when there is a post to share.
+    """
     await _extend_keys(session, audience, keys)
     unshared = [row for row in unshared if row.author not in audience.excluded]
     has_ended = topic.is_archived or topic.has_ended(now)
@@ -244,7 +247,10 @@ async def require_topic_key(session: Session, topic: TopicRow) -> TopicKey:
 
 
 async def wrap_versions(session: Session, rows: Sequence[TopicPostRow], key: TopicKey) -> list[VersionKey]:
-    """Return the class keys of versions, skipping those that the staff key cannot decrypt."""
+    """Wrap the item key of each post version with a topic key, so that the class can read it.
+
+    Versions that the staff key cannot decrypt are skipped.
+    """
     wrapped = []
     for row in rows:
         try:

@@ -74,7 +74,7 @@ class UnsentPost:
     Attributes:
         record: The ID of its command. Pass that of a rejected one to `clear_notice`.
         text: Empty if it cannot be fetched or decrypted at present.
-        edits: The post of which it is a new version, if it waits.
+        edits: The ID of the post that a waiting edit changes, or None.
         rejection: Why it was rejected, or "" while it waits.
     """
 
@@ -123,7 +123,7 @@ class Discussion:
         return tuple(post.row.post for post in self.posts if post.row.is_unread and not post.awaits_key)
 
     def editable_text(self, post: DecryptedPost) -> str:
-        """Return the text from which an edit starts: that of the user's latest edit, even one that waits."""
+        """Return the text with which to fill a post's edit form, including any edit still in the outbox."""
         waiting = [each.text for each in self.unsent if each.edits == post.row.post and each.text]
         return waiting[-1] if waiting else post.text
 
@@ -317,7 +317,11 @@ async def _load_unsent(
     rejected: Sequence[RejectedPostRow],
     listed: set[int],
 ) -> tuple[UnsentPost, ...]:
-    """`listed` has the IDs of commands that are shown elsewhere, because they got an outcome meanwhile."""
+    """Return the user's posts in a topic that were rejected or are still in the outbox, oldest first.
+
+    Outbox items whose IDs are in `listed` are skipped. They were accepted or rejected after the outbox was
+    read, and would otherwise appear twice.
+    """
     waiting = [
         item
         for item in outbox
@@ -374,7 +378,10 @@ async def write_post(
 async def edit_post(
     session: Session, *, assignment: int, post: int, text: str, command_id: CommandRef | None = None
 ) -> WriteResult:
-    """Add a version to one of the user's posts. It is held like a new post. Fails as `write_post` does."""
+    """Save a new version of one of the user's posts. Raises like `write_post`.
+
+    In a moderated topic, the class cannot read the edit until staff approve or reveal it.
+    """
     build = await prepare_post(session, TopicPostEdit, assignment, post, text)
     return await session.send(build, label=_("Edit a post in a discussion"), command_id=command_id)
 
@@ -411,7 +418,11 @@ async def prepare_post(
 
 
 async def _find_permit(session: Session, topic: TopicRow) -> ExtensionPermit | None:
-    """Disclose a student's extension only if a post that is sent now might need it."""
+    """Return the proof of the student's extension, if a post that is sent now might need it.
+
+    Attaching the proof discloses the extension. It is therefore used only from a day before the topic closes,
+    or when there is no quorum and the post could commit much later.
+    """
     if topic.is_staff:
         return None
     status = await session.status()

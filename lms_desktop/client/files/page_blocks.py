@@ -15,13 +15,16 @@ from lms_desktop.text.bidi import is_paragraph_rtl, isolate
 
 
 def line(text: str, style: str = "", *, at_end: bool = False) -> str:
-    """Return a paragraph on the side where the page's lines start, whatever its script. `style` is CSS."""
+    """Return an HTML paragraph that is aligned with the page's direction, whatever its own language.
+
+    `style` is CSS. With `at_end`, the paragraph is aligned to the opposite margin.
+    """
     is_rtl = is_right_to_left()
     return _paragraph(text, style, is_rtl=is_rtl, is_on_right=is_rtl != at_end) if text else ""
 
 
 def prose(text: str, style: str = "") -> str:
-    """Return what a person wrote, with each paragraph in its own direction."""
+    """Return HTML for text that a person wrote. Each paragraph runs in the direction of its own text."""
     paragraphs = []
     for paragraph in filter(str.strip, text.split("\n")):
         is_rtl = is_paragraph_rtl(paragraph, in_rtl=is_right_to_left())
@@ -30,7 +33,10 @@ def prose(text: str, style: str = "") -> str:
 
 
 def verbatim(text: str, style: str = "") -> str:
-    """Like `line`, for what must be typed: it runs from left to right, and gets no invisible characters."""
+    """Return an HTML paragraph for text that the reader must type exactly, such as a code.
+
+    Unlike `line`, it always runs from left to right, and no invisible direction marks are added.
+    """
     return _paragraph(text, style, is_rtl=False, is_on_right=is_right_to_left())
 
 

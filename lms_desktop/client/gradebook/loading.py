@@ -67,7 +67,10 @@ Cells = dict[tuple[int, int], GradebookCell]
 
 
 class _Scoring(NamedTuple):
-    """What an assignment grade's scores depend on. `rubric` is a record ID, or 0 not to rescore."""
+    """The inputs, besides the grade itself, from which the score of an assignment's grade is calculated.
+
+    `rubric` is the record ID of the rubric with which to recalculate the points, or 0 to keep them.
+    """
 
     scale: PointScale
     submitted: int | None
@@ -322,7 +325,11 @@ class GradebookLoader:
         assignments: Mapping[int, AssignmentRow],
         grades: Mapping[int, GradeRow],
     ) -> dict[int, _Scoring]:
-        """Return how to score each grade. The points of a latest one may predate a rubric edit or merge."""
+        """Return the scoring inputs of each latest or released grade, by grade ID.
+
+        Only a latest grade gets a rubric to rescore with. Its stored points may predate an edit of the
+        rubric, or a merge with another grader's scores.
+        """
         rubrics = {
             key: rubric for key, row in assignments.items() if (rubric := self._rubric_ids.get(row.stable_id))
         }
@@ -439,7 +446,7 @@ def _override_columns(terms: Sequence[SchoolTerm]) -> list[GradeItem]:
 
 
 def manual_mark(grade: ManualGrade) -> GradeMark:
-    """Return the mark of a stored manual grade, for `calculate_line`."""
+    """Convert a stored grade of a manual column to the `GradeMark` that `calculate_line` uses."""
     return GradeMark(
         exempt=grade.exempt, score=None if grade.points is None else Score(grade.points, grade.scale)
     )

@@ -16,7 +16,10 @@ from lms_desktop.school.courses.assignments import list_assignments
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Rereading:
-    """What another locale would change. `quizzes` has the results of each affected one, before and after."""
+    """A preview of how quiz scores would change if typed numbers were read in another locale.
+
+    `quizzes` has the results of each affected quiz, before and after.
+    """
 
     changes: list[GradeChange]
     quizzes: dict[QuizScorer, tuple[QuizResults, QuizResults]]
@@ -24,7 +27,7 @@ class Rereading:
     async def apply(self) -> None:
         """Save the new scores as drafts, once staff have accepted `changes`.
 
-        If it is interrupted, each quiz's page offers the rest.
+        If this is interrupted, staff can accept the remaining scores on each quiz's page.
         """
         for scorer, (before, after) in self.quizzes.items():
             await scorer.accept_rereading(before, after)

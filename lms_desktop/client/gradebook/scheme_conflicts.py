@@ -36,7 +36,7 @@ _LABELS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class SchemeConflict:
-    """A version of the scheme whose changes were replaced unseen.
+    """An edit of the grading scheme that a colleague overwrote without having seen it.
 
     Attributes:
         item: The version's ID.
@@ -104,7 +104,9 @@ def _find_common_ancestor(parents: Mapping[int, int | None], one: int, other: in
 
 
 async def merge_lost_settings(session: Session, conflict: SchemeConflict) -> tuple[int | None, GradingScheme]:
-    """Return the current version's ID and its scheme with the lost changes. Nothing is saved.
+    """Return the ID of the current grading scheme, and that scheme with the lost edit applied again.
+
+    Nothing is saved.
 
     Raises:
         InvalidInputError: They need a category that no longer exists.

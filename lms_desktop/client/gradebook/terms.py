@@ -37,7 +37,8 @@ def select_course_terms(
 ) -> tuple[SchoolTerm, ...]:
     """Return the terms of each school year in which a course has an item or a term's weight.
 
-    A course with neither gets the first year that has not ended by today or by its last due date.
+    If there is no such year, the result is the first school year that has not ended by today or by the
+    course's last due date, whichever is later.
 
     Args:
         terms: The school's, in date order.
@@ -91,7 +92,7 @@ def describe_undecided(book: Gradebook) -> str:
 
 
 def term_columns(book: Gradebook, term: SchoolTerm) -> tuple[int, ...]:
-    """Return the positions in `book.columns` of a term's items, followed by that of its override."""
+    """Return the indexes in `book.columns` of a term's items, and last of the override of its total."""
     return *book.term_members[term.id], len(book.items) + book.terms.index(term)
 
 

@@ -18,7 +18,7 @@ from lms_desktop.wire import Record, Since
 class SavedGradeForm(Record):
     """An autosaved grade, with the IDs of the grades that its author had last seen and last sent.
 
-    Without a `choice`, it is for the same version as the saved grade.
+    `choice` says which of the student's submissions is graded. None keeps that of the saved grade.
     """
 
     content: GradeContent

@@ -35,7 +35,7 @@ SUBJECT_LENGTH: Final = 80
 
 
 class AnswerPlace(NamedTuple):
-    """Where an answer is in a script.
+    """Where an answer is among a student's scanned pages.
 
     Attributes:
         page: 0-based.
@@ -77,7 +77,10 @@ class OwnAnswer:
 
     @property
     def readings(self) -> list[str]:
-        """What was read from each part, or from the whole question if nothing tells its parts apart."""
+        """Describes the answer that was read from the scan, with one line for each part of the question.
+
+        A question without options to choose from gets a single line.
+        """
         readings = [self._reading(index) for index in range(len(self.scored.prompt.fields))]
         if not any(field.options for field in self.scored.prompt.fields):
             return readings[:1]
@@ -108,7 +111,10 @@ class OwnAnswer:
 
     @property
     def subject(self) -> RegradeSubject:
-        """It quotes the question, since classmates' copies have other numbers."""
+        """Identifies this question in a regrade request.
+
+        The title quotes the question's text, because classmates' copies may number it differently.
+        """
         text = textwrap.shorten(item_plain_text(self.text), SUBJECT_LENGTH, placeholder="…")
         title = _("Question {number} ({text})").format(number=self.number, text=text)
         return RegradeSubject(title, question=self.scored.prompt.item)
@@ -153,7 +159,8 @@ class OwnAnswer:
 async def load_own_answers(session: Session, row: AssignmentRow) -> list[OwnAnswer]:
     """Return the student's released results, or nothing if there are none or it is not a quiz on paper.
 
-    Results are also withheld while they were read from a page that their script no longer has.
+    The list is also empty if any result came from a scanned page that staff have since removed from the
+    student's script, because that page may be a classmate's.
 
     Raises:
         CannotDecryptError: They are damaged, or staff have yet to restore access after a passphrase reset.

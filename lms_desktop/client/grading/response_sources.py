@@ -48,7 +48,7 @@ class GivenResponse(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class AttemptSource:
-    """One version of an attempt."""
+    """The responses in one version of a quiz attempt that was taken on a computer."""
 
     history: AttemptHistory
     version: AttemptVersion
@@ -59,7 +59,9 @@ class AttemptSource:
 
     @property
     def id(self) -> int:
-        """Identifies it among the quiz's sources. Reopening and other versions do not change it."""
+        """An ID that is unique within the quiz, and the same for all versions and reopenings of the
+        attempt.
+        """
         return self.history.first_attempt
 
     @property
@@ -81,7 +83,11 @@ class AttemptSource:
         ]
 
     def mark_slot(self, response: Response) -> int:
-        """A mark follows its response into other versions of the attempt, but never to another text."""
+        """Return the record slot under which a grader's mark for this response is stored.
+
+        The slot is derived from the response's content. The mark therefore applies to the same response in
+        other versions of the attempt, but never to a changed response.
+        """
         return _mark_slot(self.version.save.key, structs.replace(response, locale=""))
 
     def encode_review(
@@ -94,7 +100,9 @@ class AttemptSource:
 
 @dataclass(frozen=True, slots=True, repr=False)
 class ScriptSource:
-    """A confirmed script, with the methods of `AttemptSource`. It is never late.
+    """The responses that were read from a student's confirmed script (their scanned pages).
+
+    It has the same interface as `AttemptSource`. Work on paper is never late.
 
     Attributes:
         answers: By `ItemPrompt.item`, in printed order.
@@ -119,7 +127,11 @@ class ScriptSource:
         ]
 
     def mark_slot(self, response: Response) -> int:
-        """A mark applies only to the scans that it was given for, and to what was then read from them."""
+        """Return the record slot under which a grader's mark for this response is stored.
+
+        The slot is derived from the scans and from what was read on them, so the mark no longer applies if
+        either changes.
+        """
         pages = self.answers[response.item].origin.pages
         return _mark_slot(self.secret, (self.script.seed, pages, response))
 
@@ -142,9 +154,9 @@ class UnscoredReason(Enum):
 
     ABSENT = auto()
     OTHER_QUESTIONS = auto()
-    """It is not known to have been printed from the questions that the quiz has now."""
+    """The script may have been printed from other questions than the quiz has now."""
     LOCKED = auto()
-    """The user cannot decrypt it, or a decision about it."""
+    """The user cannot decrypt the script, or a staff decision about one of its answer bubbles."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +215,7 @@ class ScriptAnswerStore:
     async def _load_records(
         self, quiz: QuizRow, kind: type[C], students: set[int]
     ) -> tuple[list[tuple[RecordRow, C]], set[int]]:
-        """Return the records that can be decrypted, and the students of the others."""
+        """Return the records that can be decrypted, and the IDs of the students who have one that cannot."""
         session = self._session
         rows = await session.query(
             list_records, kind.TYPE, session.person.number, quiz.course, quiz.assignment
@@ -221,7 +233,10 @@ class ScriptAnswerStore:
         return records, locked
 
     async def save_decision(self, quiz: QuizRow, student: int, decision: BubbleDecision) -> WriteResult:
-        """Queue a decision. It replaces only the one about the same field. Raises like `save_record`."""
+        """Queue a staff member's decision about which bubbles a student filled in.
+
+        It replaces any earlier decision about the same answer field. Raises like `save_record`.
+        """
         slot = decision.item * MAX_PARTS + decision.field
         sent = await save_record(
             self._session,
@@ -243,7 +258,10 @@ def _read(
     by_slot: Mapping[int, BubbleDecision],
     known: ScriptSource | None,
 ) -> ScriptSource | None:
-    """Return None if the script has other questions."""
+    """Read the answers in a script, or return None if it was printed from other questions.
+
+    `known` is an earlier result, which is reused if the script and the decisions are unchanged.
+    """
     decisions = tuple(by_slot.values())
     if known and known.script == script and known.decisions == decisions:
         return known

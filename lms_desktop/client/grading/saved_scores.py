@@ -1,4 +1,8 @@
-"""The scores that a quiz grade already holds, which an update must not change."""
+"""Finds the scores that are already saved in a quiz grade.
+
+A new release of the app may score the same answers differently. The saved scores stay in effect until staff
+accept the new ones.
+"""
 
 import dataclasses
 from collections.abc import Iterable, Mapping, Sequence
@@ -59,12 +63,12 @@ class ScoreCheck:
     grade: int | None = None
 
     def applies_to(self, row: GradingRow) -> bool:
-        """Return whether the student's grade still holds what was compared."""
+        """Return whether this check is still valid, because the student's grade has the same scores."""
         return self.scores == saved_attempts(row) and self.grade in (None, row.grade)
 
 
 def saved_attempts(row: GradingRow) -> AttemptScores:
-    """Return the attempts in a student's grade: the counted one, and then its rivals, oldest first."""
+    """Return the attempt scores in a student's grade: the one that counts, then the others, oldest first."""
     assessment = row.saved_grade.rubric if row.saved_grade else None
     return assessment.attempts if assessment else ()
 
@@ -102,7 +106,10 @@ def find_saved_script_score(row: GradingRow, results: StoredResults | None) -> d
 
 
 def _reviews_with_points(results: StoredResults) -> dict[tuple[Response, AnswerOrigin | None], ItemReview]:
-    """A question on a missing page is left out, because it looks the same in another script."""
+    """Return the stored results that have points, keyed by response and by where on paper it was read.
+
+    A question whose page is missing is left out, because its key would also match a different script.
+    """
     return {
         (response, origin): result.review
         for response, origin, result in results
@@ -120,7 +127,11 @@ def _was_scored(row: GradingRow, history: AttemptHistory) -> bool:
 def _match_totals(
     scores: AttemptScores, histories: Sequence[AttemptHistory], reviewed: int | None
 ) -> list[tuple[AttemptHistory, int | None]]:
-    """A grade identifies attempts by their time. Collected ones have none, so their order matters too."""
+    """Pair each attempt with the total that the grade stores for it.
+
+    A grade identifies attempts only by submission time. Attempts that staff collected have no such time, so
+    they are matched by their order.
+    """
     counted, *rivals = scores
     unmatched = sorted(histories, key=lambda history: (history.row.attempt != reviewed, -history.row.number))
     totals = []

@@ -22,14 +22,17 @@ class ScriptQuestion:
 
     @property
     def unclear(self) -> list[BubbleField]:
-        """The fields to check. There are none once it has points, from a grader or by being withdrawn."""
+        """The answer fields whose bubbles could not be read clearly, and which staff must check.
+
+        The list is empty once the question has points, because a grader gave them or it was withdrawn.
+        """
         if self.scored.points is not None:
             return []
         return [field for field in self.answer.bubbles if field.state is AnswerState.UNCLEAR]
 
     @property
     def is_graded_by_hand(self) -> bool:
-        """Whether it counts, and no reading of bubbles could score it."""
+        """Whether a person must grade the question: it has a part without bubbles, and is not withdrawn."""
         has_other_fields = len(self.answer.bubbles) < len(self.answer.prompt.fields)
         return has_other_fields and not self.scored.result.is_withdrawn
 
@@ -57,7 +60,13 @@ def script_questions(results: QuizResults, row: GradingRow) -> Iterator[ScriptQu
 
 @dataclass(frozen=True, slots=True)
 class ScriptProgress:
-    """Counts for a class. `ungraded` are those of the `written` answers that have no points."""
+    """How much of a class's quiz on paper still needs a person.
+
+    Attributes:
+        unclear: The number of answer fields whose bubbles must be checked.
+        written: The number of answers that are graded by hand.
+        ungraded: How many of the written answers have no points yet.
+    """
 
     unclear: int
     written: int
@@ -65,7 +74,7 @@ class ScriptProgress:
 
 
 def count_progress(results: QuizResults) -> ScriptProgress:
-    """Count what is left to do. Call it in a thread."""
+    """Count the unclear bubbles and ungraded answers of a quiz on paper. Call it in a worker thread."""
     questions = list_script_questions(results, results.active_rows)
     written = [question for question in questions if question.is_graded_by_hand]
     return ScriptProgress(

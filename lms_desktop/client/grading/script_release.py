@@ -1,4 +1,4 @@
-"""Releases scripts with their grades.
+"""Releases scripts, the scanned pages of tests on paper, to their students together with their grades.
 
 A student gets the version of the script that the grader saw, the annotations on its pages and their quiz
 results in one command. Nodes reject it if a colleague has meanwhile taken a page out of that version, or if
@@ -60,7 +60,9 @@ async def require_current_scripts(
 async def release_scripts(
     session: Session, assignment: AssignmentRow, releases: Sequence[ScriptRelease]
 ) -> None:
-    """Release what goes with these students' grades, after the commands that release the grades.
+    """Let students read their scripts, with the annotations and quiz results.
+
+    Call this after sending the commands that release their grades.
 
     Raises:
         CommandRejectedError: A script or grade changed at the same time. The other students get theirs.

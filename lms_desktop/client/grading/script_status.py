@@ -42,11 +42,11 @@ class ScriptStatus(Record):
 
     @property
     def version(self) -> int | None:
-        """The ID of `row`."""
+        """The record ID of this version of the script, or None if the student has no script."""
         return None if self.row is None else self.row.item
 
     def differs_from_release(self, released_at: int) -> bool:
-        """Return whether this is not the script that went with the grade released at this time (Unix ms).
+        """Return whether the script has changed since the grade was released at `released_at` (Unix ms).
 
         Staff may release a script with a grade that was saved for other pages, which confirms that grade.
         """
@@ -59,7 +59,7 @@ class ScriptStatus(Record):
 
 
 def page_digest(script: Script) -> int:
-    """Identify the set of pages, whatever their order and rotation. Without pages, it is 0."""
+    """Return a hash of which pages a script has, ignoring their order and rotation, or 0 if it has none."""
     if not script.pages:
         return 0
     return int.from_bytes(hashlib.sha256(encode(sorted(page.id for page in script.pages))).digest()[:7])
@@ -68,7 +68,10 @@ def page_digest(script: Script) -> int:
 async def load_script_statuses(
     session: Session, assignment: AssignmentRow, students: Collection[int]
 ) -> dict[int, ScriptStatus]:
-    """Return these students' statuses without their grades' digests, or none unless it is on paper."""
+    """Return the script status of each of these students. It is empty unless the assignment is on paper.
+
+    `saved_digest` and `released_digest` are not filled in, because grades are not loaded here.
+    """
     if not assignment.content.is_on_paper:
         return {}
     reader = session.person.number

@@ -4,7 +4,7 @@ from lms_desktop.wire import Record
 
 
 class VersionChoice(Record):
-    """The version that counts. It stays the same until staff choose another.
+    """The submission that a student's grade is for. It stays the same until staff choose another.
 
     Attributes:
         submission: The ID of that version, or None if the grade is for no submission.

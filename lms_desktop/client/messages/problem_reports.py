@@ -18,7 +18,10 @@ _EXCERPT_LENGTH: Final = 300
 def describe_question(
     question: QuizQuestion, response: Response | None, walkthrough: Walkthrough | None
 ) -> str:
-    """Return the lines that identify a question and say how far the student got. They have no key."""
+    """Return text that quotes a practice question, the student's answer and how many hints they saw.
+
+    The text does not include the answer key.
+    """
     text = BLANK_MARKER.sub("____", item_plain_text(question.prompt.text))
     lines = [_("Practice question: {text}").format(text=_excerpt(text))]
     if response is not None and (answer := plain_answer(question.prompt, response)):

@@ -23,7 +23,7 @@ from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 from lms_desktop.wire import Record
 
 REPEAT_WINDOW_MS: Final = HOUR
-"""How long after a finished send the same text still counts as a retry."""
+"""For this long after a message was sent, sending the same text again skips the students who have it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,7 +199,8 @@ async def _plan_commands(
 ) -> dict[int, CommandRef]:
     """Return a command ID for each student whose thread is neither in the outbox nor accepted.
 
-    An ID of unknown fate is used again, so the ledger applies it at most once.
+    If the outcome of an earlier attempt is unknown, its ID is reused. The ledger applies an ID at most once,
+    so the student cannot get the message twice.
     """
     author = session.person.number
     earlier = {student: CommandRef(author, key, 0) for student, key in message.client_sessions}

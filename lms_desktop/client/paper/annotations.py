@@ -1,4 +1,4 @@
-"""Graders' annotations on scripts. The web page runs this module too.
+"""Graders' annotations on scripts, the scanned pages of a test. The web page runs this module too.
 
 They are stored by `ScriptPage.id`, on the image before it is turned, so they follow their page when staff
 reorder or rotate it. `ScriptGeometry` converts them to and from the positions that a viewer shows.
@@ -31,7 +31,7 @@ def page_positions(script: Script) -> dict[int, int]:
 
 @dataclass(frozen=True, slots=True)
 class ScriptGeometry:
-    """One version of a script, as the pages of a document.
+    """Converts annotations between their stored form and their positions in the displayed script.
 
     Attributes:
         version: Its record's ID, which placed annotations have as their `submission`.
@@ -43,7 +43,10 @@ class ScriptGeometry:
     sizes: tuple[Size, ...]
 
     def place(self, stored: Iterable[Annotation]) -> list[Annotation]:
-        """Return annotations as on any other document, without those whose page is not in this version."""
+        """Convert stored annotations to the page numbers and coordinates of the displayed document.
+
+        Annotations on pages that are not in this version of the script are left out.
+        """
         positions = page_positions(self.script)
         placed = []
         for annotation in stored:

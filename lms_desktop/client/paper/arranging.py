@@ -1,4 +1,6 @@
-"""Sorts the pile and confirms scripts. Only instructors may, and only with a quorum.
+"""Sorts an assignment's scanned pages (the pile) into students' scripts, and confirms the scripts.
+
+Only instructors may do this, and only while the cluster has a quorum.
 
 Each function takes the pile that the user sees and page IDs, and returns the pile once the change has
 committed. A confirmed script that it changes is confirmed again, unless that leaves something to review. A
@@ -44,7 +46,7 @@ class PagesChangedError(InvalidInputError):
 
 
 async def assign_pages(session: Session, pile: Pile, pages: Sequence[int], student: int) -> Pile:
-    """Give pages to a student, from wherever they are. Those without a code come last, in this order."""
+    """Move scanned pages to a student. Pages without a QR code are appended in the given order."""
     return await _edit(session, pile, _assignments(pile, pages, student))
 
 
@@ -59,19 +61,19 @@ async def attach_extra(session: Session, pile: Pile, pages: Sequence[int], stude
 
 
 async def give_copy(session: Session, pile: Pile, copy: CopyId, student: int) -> Pile:
-    """Give every page of a spare or named copy to a student. Later scans of it follow."""
+    """Assign every scanned page of a printed copy to a student, who also gets its later scans."""
     edits = _assignments(pile, [page.id for page in pile.copy_pages(copy)], student)
     edits += [PageEdit(page.id, student=student) for page in pile.discarded if page.copy == copy]
     return await _edit(session, pile, edits)
 
 
 async def unassign_pages(session: Session, pile: Pile, pages: Sequence[int]) -> Pile:
-    """Make pages one unassigned stack."""
+    """Take pages away from their students, and group them as one stack that has no student yet."""
     return await split_pages(session, pile, pages, max(len(pages), 1))
 
 
 async def split_pages(session: Session, pile: Pile, pages: Sequence[int], pages_per_student: int) -> Pile:
-    """Make pages into unassigned stacks of this size, in this order."""
+    """Split pages, in the given order, into unassigned stacks of `pages_per_student` pages each."""
     first_stack = secrets.randbits(_STACK_ID_BITS) + 1
     edits = [
         PageEdit(
@@ -112,7 +114,10 @@ async def rotate_pages(session: Session, pile: Pile, pages: Collection[int], qua
 
 
 async def identify_page(session: Session, pile: Pile, page: int, student: int, code: PageCode) -> Pile:
-    """Give a page to a student as a printed page. Unless that code was read, all its bubbles need review."""
+    """Assign a scan to a student, and declare that it shows the printed page `code`.
+
+    Unless the same code was read from the scan, staff must then check all of its answer bubbles.
+    """
     assert pile.runs[code.run].layout.page(code) is not None
     edit = PageEdit(page, student=student, rank=code.page, code=code, is_extra=False, state=PageState.IN_USE)
     return await _edit(session, pile, [edit])
@@ -133,7 +138,10 @@ async def choose_scan(session: Session, pile: Pile, page: int) -> Pile:
 
 
 async def discard_pages(session: Session, pile: Pile, pages: Collection[int]) -> Pile:
-    """Set pages aside until `restore_pages`. A scan that a newer one replaces stays in a released script."""
+    """Set scanned pages aside. `restore_pages` brings them back.
+
+    An older scan of a rescanned page is only marked as replaced, so it stays in any released script.
+    """
     older = {page.id for student in pile.students.values() for page in student.older_scans}
     edits = [
         PageEdit(page, state=PageState.REPLACED if page in older else PageState.DISCARDED) for page in pages
@@ -199,7 +207,10 @@ async def accept_missing(
 
 
 async def mark_absent(session: Session, pile: Pile, *students: int, is_absent: bool = True) -> Pile:
-    """Like `set_absent`, which teaching assistants may also use for their own students."""
+    """Record that students were absent from the test, or undo that, and return the reloaded pile.
+
+    Unlike the other changes to a pile, teaching assistants may do this for their own students.
+    """
     await require_online(session)
     for student in students:
         await set_absent(
@@ -246,7 +257,9 @@ async def revert_pages(
 
 
 async def confirm_scripts(session: Session, pile: Pile) -> Pile:
-    """Save the scripts of all who `can_confirm`. Students get them with their grades.
+    """Save the script of every student whose pages are ready (`StudentPages.can_confirm`).
+
+    Students cannot read their script until their grade is released.
 
     Raises:
         CommandRejectedError: A colleague has changed one of them since `pile`. The other scripts were saved.
@@ -275,7 +288,10 @@ async def reload_pile(session: Session, pile: Pile) -> Pile:
 
 
 def _next_rank(pile: Pile, student: int) -> int:
-    """Leave room for printed pages that are still missing, whose rank is their number."""
+    """Return the sort position for a page that is appended to a student's pages.
+
+    Printed pages sort by their page number, so the result is above every possible page number.
+    """
     return max([MAX_PAGES, *(page.placement.rank for page in pile.students[student].pages)]) + 1
 
 
@@ -308,10 +324,11 @@ async def _edit(session: Session, before: Pile, edits: Sequence[PageEdit]) -> Pi
 
 
 def _complete_moves(pile: Pile, edits: Sequence[PageEdit]) -> list[PageEdit]:
-    """Add what must change when pages leave their student.
+    """Return `edits` with the further changes that moving a page to another student requires.
 
-    The scans that a page replaced go with it, because a released script may still show them. A code that
-    staff gave it is cleared unless it stays with its copy, or it would be scored against that copy's draw.
+    Older scans that the page replaced move with it, because a released script may still show them. A page
+    code that staff entered by hand is cleared unless the page stays with the rest of that printed copy.
+    Otherwise the page would be scored against another student's questions.
     """
     destinations = {edit.page: edit.student for edit in edits if edit.student is not None}
     read_copies = {
@@ -344,7 +361,10 @@ def _replaced_scans(pile: Pile, page: PilePage) -> list[int]:
 
 
 def _emptied_scripts(before: Pile, after: Pile) -> list[RecordRow]:
-    """Return what remains of scripts that lost their last page: released versions with replaced scans."""
+    """Return the script records that remain for students whose last page was just taken away.
+
+    Such a record is an earlier, released version whose scans have since been replaced.
+    """
     had_pages = {student.student for student in before.students.values() if student.pages}
     return [
         student.confirmed.row

@@ -22,7 +22,10 @@ MAX_CONCURRENT_PAGES: Final = 4
 
 @dataclass(frozen=True, slots=True)
 class ScriptDocument:
-    """A version of a script, and its pages in order and turned. `AnnotatedView.show_script` displays it."""
+    """One version of a student's script, with a PDF of its pages in their final order and rotation.
+
+    `AnnotatedView.show_script` displays it.
+    """
 
     record: LoadedRecord[Script]
     pdf: bytes
@@ -38,7 +41,7 @@ class ScriptDocument:
 
 
 async def open_script(session: Session, record: LoadedRecord[Script]) -> ScriptDocument:
-    """Fetch the pages of a script that has some.
+    """Download a script's scanned pages and combine them into a PDF. The script must have pages.
 
     A straightened page has its printed size. Any other keeps its proportions, with the longer side of A4.
 

@@ -1,4 +1,4 @@
-"""An import of scans that outlives the page that started it."""
+"""Runs an import of scans in the background, so that it continues when the user leaves the screen."""
 
 import asyncio
 import os
@@ -21,7 +21,10 @@ _SYSTEM_FILES = frozenset({"thumbs.db", "desktop.ini"})
 
 
 class _UnfinishedImport(Record):
-    """Kept on this computer while an import runs. The paths are in the file system's encoding."""
+    """The paths of a running import, saved on this computer so that it can be resumed after a crash.
+
+    The paths are in the file system's encoding.
+    """
 
     SINCE = 2
 
@@ -29,7 +32,7 @@ class _UnfinishedImport(Record):
 
     @property
     def is_only_copy(self) -> bool:
-        """See `client.local_autosaves`."""
+        """False, because this autosave lists only paths and holds none of the user's work."""
         return False
 
 
@@ -115,7 +118,8 @@ def _autosave_name(assignment: int) -> str:
 def list_scan_files(paths: Sequence[Path]) -> list[Path]:
     """Return the files among `paths` and in its folders, in natural order, so that 2.jpg precedes 10.jpg.
 
-    A folder's hidden files and Windows' own are left out. Other types are not, so that they get reported.
+    Hidden files and Windows system files in a folder are left out. Files of unsupported types are included,
+    so that the import reports them.
 
     Raises:
         InvalidInputError: There are none, or more than a pile can hold.

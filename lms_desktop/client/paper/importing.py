@@ -1,4 +1,4 @@
-"""Imports scanners' files and photos into the pile."""
+"""Imports scanned files and photos into the pile, which holds all the scanned pages of an assignment."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -176,7 +176,7 @@ class _ScanImporter:
 
 
 def _read_file(path: Path) -> bytes:
-    """Read at most one byte more than `ScanFile` accepts."""
+    """Read a scan file, stopping one byte past the size limit so that `ScanFile` can reject it."""
     try:
         with path.open("rb") as file:
             return file.read(min(path.stat().st_size, MAX_SCAN_BYTES + 1))

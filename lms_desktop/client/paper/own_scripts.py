@@ -9,7 +9,7 @@ from lms_desktop.school.records import RecordSeen
 
 
 async def load_own_script(session: Session, *, course: int, assignment: int) -> Script | None:
-    """Return the version that was last released, or None. Raises like `load_records`."""
+    """Return the signed-in student's scanned test as last released, or None. Raises like `load_records`."""
     script = await load_script(session, course=course, assignment=assignment, student=session.person.number)
     return None if script is None else script.content
 

@@ -1,4 +1,4 @@
-"""Loads an assignment's scanned pages, and derives each student's script and its problems.
+"""Loads an assignment's scanned pages (the pile), and derives each student's script and its problems.
 
 Instructors see every page. Teaching assistants see only the confirmed scripts of their groups, because an
 unconfirmed page may be anyone's.
@@ -28,7 +28,7 @@ from lms_desktop.school.paper.scripts import MAX_RESCANS, MAX_SCRIPT_PAGES, Scri
 
 @dataclass(frozen=True, slots=True)
 class PilePage:
-    """A scanned page and what staff have made of it."""
+    """A scanned page with its placement: whose it is, its position and rotation, and whether it is used."""
 
     scan: StoredScan
     placement: PlacementRow
@@ -44,12 +44,12 @@ class PilePage:
 
     @property
     def code(self) -> PageCode | None:
-        """The printed page that it counts as. An extra page has none."""
+        """Which printed page this scan shows, or None for an extra sheet or an unidentified page."""
         return None if self.placement.is_extra else self.placement.code or self.scan.reading.code
 
     @property
     def is_identified_by_hand(self) -> bool:
-        """Whether staff gave it a code that was not read from it."""
+        """Whether staff chose which printed page this is, and its QR code was unread or said otherwise."""
         return self.placement.code not in (None, self.scan.reading.code)
 
     @property
@@ -67,7 +67,7 @@ class LoadedRun:
 
 
 class ScriptProblemKind(Enum):
-    """What a review finds. The remedies are functions of `client.paper.arranging`."""
+    """A kind of problem with a student's scanned pages. The remedies are in `client.paper.arranging`."""
 
     MISSING = auto()
     """A printed page has no scan. Import one, or use `identify_page` or `accept_missing`."""
@@ -90,7 +90,8 @@ class ScriptProblem:
     Attributes:
         pages: The pages concerned. Repeated scans are oldest first.
         code: The printed page that is missing or repeated.
-        is_blocking: It prevents confirming. Only a rescan does not: a later import with the same marks.
+        is_blocking: The problem prevents confirming the script. The only problem that does not is a rescan:
+            the same page from a later import, with the same bubbles filled in.
     """
 
     kind: ScriptProblemKind
@@ -101,7 +102,7 @@ class ScriptProblem:
 
 @dataclass(frozen=True, slots=True)
 class StudentPages:
-    """One student's part of the pile.
+    """The scanned pages that are assigned to one student, and the script that they would form.
 
     Attributes:
         pages: In order, with one scan of each printed page.
@@ -152,7 +153,7 @@ class StudentPages:
 
     @property
     def older_scans(self) -> list[PilePage]:
-        """The repeated scans that are not among `pages`."""
+        """The earlier scans of pages that were scanned more than once. They are not in `pages`."""
         repeated = [problem for problem in self.problems if problem.kind is ScriptProblemKind.REPEATED]
         return [page for problem in repeated for page in problem.pages[:-1]]
 
@@ -177,7 +178,10 @@ class Pile:
 
     @cached_property
     def stacks(self) -> list[tuple[PilePage, ...]]:
-        """The unassigned pages, grouped by whose they seem to be: a spare copy, a split, or a single page."""
+        """The pages without a student, in groups that each seem to be one student's work.
+
+        A group is the pages of one printed copy, pages that staff grouped by splitting, or a single page.
+        """
         stacks: defaultdict[object, list[PilePage]] = defaultdict(list)
         for page in self.pages.values():
             if page.placement.student == UNASSIGNED and page.placement.state is PageState.IN_USE:
@@ -305,7 +309,11 @@ def _find_repeats(result: SortedScans, scans: Sequence[PilePage]) -> list[Script
 
 
 def _is_rescan(new: StoredScan, old: StoredScan) -> bool:
-    """Scans from one file or import, or with other clear marks, may be two students' photocopies."""
+    """Return whether `new` can be taken for a second scan of the same sheet as `old`.
+
+    It must come from another file and import, and its clearly read bubbles must agree. Otherwise the scans
+    may be the work of two students who wrote on photocopies of one page.
+    """
     groups = zip(new.reading.bubbles, old.reading.bubbles, strict=False)
     agree = all(a.needs_review or b.needs_review or a.marked == b.marked for a, b in groups)
     return agree and new.file != old.file and new.imported_at != old.imported_at
@@ -350,7 +358,11 @@ def _build_script(
 def _script_page(
     page: PilePage, copy: CopyId | None, runs: Mapping[str, LoadedRun], placed: Sequence[PilePage]
 ) -> ScriptPage:
-    """Give a layout and marks only to a page of the student's copy, so that no other is ever scored."""
+    """Convert a page of the pile to a page of a script.
+
+    Only a page of the student's own printed copy gets a layout and bubble readings, so that no other page is
+    ever scored.
+    """
     reading = page.scan.reading
     code = page.code
     printed = runs[code.run].layout.page(code) if code and copy and page.copy == copy else None
@@ -373,7 +385,10 @@ def _aligned_scans(page: PilePage, placed: Sequence[PilePage]) -> tuple[int, ...
 def _keep_deleted_scans(
     pages: Sequence[ScriptPage], confirmed: Script, existing: Container[int]
 ) -> list[ScriptPage]:
-    """Let a rescan keep the annotations that it inherited, once the scan that it replaced is deleted."""
+    """Return `pages` with their links to replaced scans kept, even if those scans have been deleted.
+
+    A rescan inherits annotations through these links, and would lose them otherwise.
+    """
     inherited = {page.id: page.replaces for page in confirmed.pages}
     kept = []
     for page in pages:

@@ -53,7 +53,7 @@ async def load_print_runs(session: Session, *, course: int, assignment: int) -> 
 
 
 async def load_layout(session: Session, run: PrintRun) -> PrintLayout:
-    """Return where a run printed everything. Raises like `read_blob`."""
+    """Return the positions of everything on a print run's pages. Raises like `read_blob`."""
     data = await read_blob(session, run.blob)
     with as_update_required():
         return decode(PrintLayout, data, limit=len(data))

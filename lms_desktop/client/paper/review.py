@@ -1,4 +1,4 @@
-"""What staff still have to do with a pile: the review list, and the next step."""
+"""What staff still have to do with an assignment's scanned pages: the issues to review, and the next step."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -23,7 +23,10 @@ from lms_desktop.school.submissions.submission_status import ScriptState, list_a
 
 
 class PileIssueKind(IntEnum):
-    """In the order of the review. An unknown page comes before the missing one that it may be."""
+    """The kinds of problem with scanned pages, in the order in which staff review them.
+
+    Unidentified pages come before missing pages, because identifying one may supply a missing page.
+    """
 
     UNASSIGNED = auto()
     SPARE = auto()
@@ -56,7 +59,7 @@ _PROBLEM_KINDS = {
 
 @dataclass(frozen=True, slots=True)
 class PileIssue:
-    """One line of the review.
+    """One entry in the list of problems that staff review before they confirm scripts.
 
     Attributes:
         pages: The pages concerned. Repeated scans are oldest first.
@@ -93,7 +96,7 @@ class PaperStep(Enum):
 
 @dataclass(frozen=True)
 class PileReview:
-    """A pile with its assignment.
+    """An assignment's scanned pages, from which the issues to review and the next step are derived.
 
     Attributes:
         expected: The students who were set the test, and are not exempt.
@@ -118,7 +121,7 @@ class PileReview:
 
     @cached_property
     def has_codes(self) -> bool:
-        """Whether the scans are of printed copies, among which a page without a code is a stray."""
+        """Whether any scan has a QR code. If so, an unassigned page without one is treated as a stray."""
         return any(page.scan.reading.code for page in self.pile.pages.values())
 
     @cached_property
@@ -133,17 +136,17 @@ class PileReview:
 
     @cached_property
     def stacks(self) -> list[tuple[PilePage, ...]]:
-        """The unassigned scripts: spare copies, and the results of a split."""
+        """The groups of pages that still need a student: spare copies, and groups made by splitting."""
         return [stack for stack in self.pile.stacks if stack[0].placement.stack or stack[0].copy]
 
     @cached_property
     def ready(self) -> list[StudentPages]:
-        """The scripts that confirming would save."""
+        """The students whose pages are ready to be confirmed as scripts."""
         return [student for student in self.pile.students.values() if student.can_confirm]
 
     @cached_property
     def issues(self) -> list[PileIssue]:
-        """The review, with the open issues first."""
+        """All the problems with the scanned pages, starting with those that await a decision."""
         issues = [*self._find_unassigned(), *self._find_blank_sides()]
         for student in self.pile.students.values():
             issues += [_describe_problem(student.student, problem) for problem in student.problems]
@@ -228,7 +231,10 @@ class PileReview:
             yield PileIssue(_stray_kind(page), pages=(page,))
 
     def _find_blank_sides(self) -> Iterator[PileIssue]:
-        """Without codes, blank backs count towards the split, and may stay in a script."""
+        """Yield a notice for each blank page in the unconfirmed scripts of a test without QR codes.
+
+        These need no decision: blank backs count when the pile is split by page count, and may stay.
+        """
         if self.has_codes:
             return
         unconfirmed = [student.pages for student in self.ready if student.confirmed is None]
@@ -238,7 +244,10 @@ class PileReview:
                     yield PileIssue(PileIssueKind.BLANK, page.placement.student, (page,), is_open=False)
 
     def _find_students_without_pages(self) -> Iterator[PileIssue]:
-        """Before the scans are imported and assigned, everyone lacks a script, which is no problem."""
+        """Yield an issue for each student without pages who was absent or should have taken the test.
+
+        A missing script needs a decision only once the scans have been imported and assigned.
+        """
         is_assigning = not self.has_codes and bool(self.stacks or self.unsplit_pages)
         is_open = bool(self.pile.pages or self._has_scripts) and not is_assigning
         for student in self.pile.students.values():

@@ -1,4 +1,7 @@
-"""Loads and saves students' scripts. The web page runs this module too."""
+"""Loads and saves scripts. The web page runs this module too.
+
+A script is one student's confirmed pages of a test on paper, or the fact that they were absent.
+"""
 
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.records import (
@@ -32,7 +35,7 @@ async def load_scripts(session: Session, *, course: int, assignment: int) -> dic
 
 
 async def read_page_image(session: Session, page: ScriptPage) -> bytes:
-    """Return a page's JPEG, before its `quarter_turns`. Raises like `read_blob`."""
+    """Return a scanned page as a JPEG, without the rotation that staff chose. Raises like `read_blob`."""
     return await read_blob(session, page.image)
 
 

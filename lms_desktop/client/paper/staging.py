@@ -89,7 +89,10 @@ class PageStager:
         return [run.layout for run in self._pile.runs.values()]
 
     def has(self, source: PageSource) -> bool:
-        """Return whether the page was imported before, even if discarded or erased, but not deleted."""
+        """Return whether the page was imported before, and should be skipped.
+
+        Discarded and erased pages count as imported. Pages that staff deleted permanently do not.
+        """
         return source.page in self._stored
 
     async def add(self, source: PageSource, reading: PageReading, jpeg: bytes, thumbnail: bytes) -> None:
@@ -142,9 +145,10 @@ class PageStager:
 
 
 def _copy_owners(pile: Pile, students: set[int]) -> dict[CopyId, int]:
-    """Return who has each copy's pages, or had its discarded ones, or else for whom it was printed.
+    """Return the student to whom new scans of each printed copy should go.
 
-    A copy with several holders has no owner.
+    That is the student who has the copy's pages now, or else had its discarded pages, or else for whom it was
+    printed. A copy whose pages are with several students has no owner.
     """
     owners = {
         CopyId(run_id, number): student

@@ -108,7 +108,11 @@ class PersonalArchive:
 
     @contextmanager
     def reading(self, *names: str) -> Iterator[None]:
-        """List something among the omissions, and carry on, if the block cannot read it."""
+        """Report progress while the `with` block reads the content that `names` describe.
+
+        If the content is unavailable, the error is suppressed and listed in `omissions`, so the export goes
+        on.
+        """
         name = " · ".join(filter(None, names))
         self.on_progress(name)
         try:

@@ -1,4 +1,4 @@
-"""What the exporters of one course share."""
+"""The state and helpers that are shared by the functions that export a student's data from one course."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractContextManager
@@ -57,7 +57,7 @@ class StudentCourseExport:
         return self.session.person.number == self.student
 
     def reading(self, *names: str) -> AbstractContextManager[None]:
-        """See `PersonalArchive.reading`."""
+        """Like `PersonalArchive.reading`, which lists unreadable content, with the course's title added."""
         return self.archive.reading(self.chapter.title, *names)
 
     def time(self, time_ms: int | None) -> str:
@@ -77,7 +77,7 @@ class StudentCourseExport:
         ]
 
     def script_pages(self, assignment: int) -> dict[int, int]:
-        """Return the page numbers of the student's script, by the IDs of its scans and their forerunners."""
+        """Return the 1-based page numbers of the student's script by scan ID, including replaced scans."""
         return {
             scan: number
             for script in self.current(Script, assignment)

@@ -26,7 +26,7 @@ from lms_desktop.school.people.people import PersonRow, list_people
 
 
 async def list_exportable_students(session: Session) -> list[PersonRow]:
-    """Return, by name, those whose data the user can export, including leavers."""
+    """Return the students whose data the user can export, including former students, sorted by name."""
     user = session.person
     people = await session.query(list_people)
     if user.role is Role.STUDENT:
@@ -146,7 +146,10 @@ async def _export_facts(session: Session, chapter: ArchiveChapter, student: int,
 
 
 async def _export_audit_log(session: Session, chapter: ArchiveChapter, student: int) -> None:
-    """A student gets only their own actions, because those of staff would reveal drafts."""
+    """Add the audit log entries about a student, except those that involve another student.
+
+    A student who exports their own data gets only their own actions, because the staff's would reveal drafts.
+    """
     is_own = student == session.person.number
     others = {row.person for row in await session.query(list_people) if row.role is Role.STUDENT} - {student}
     entry = chapter.add_entry(_("Audit log"))

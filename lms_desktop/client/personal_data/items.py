@@ -98,7 +98,10 @@ async def _grade(export: StudentCourseExport, item: PersonalItem[GradeContent], 
 async def _add_returned_files(
     export: StudentCourseExport, item: PersonalItem[GradeContent], entry: ArchiveEntry
 ) -> None:
-    """Only the newest grade and the newest released one have files. Earlier files may be a classmate's."""
+    """Add the files that were returned with a grade, if it is the newest or the newest released version.
+
+    Files that staff later removed or replaced are left out, because they may be a classmate's.
+    """
     returned = item.content.returned
     if returned is None:
         return
@@ -232,7 +235,9 @@ async def _report_card(
 async def _checkpoint(
     export: StudentCourseExport, item: PersonalItem[WorkspaceCheckpoint], entry: ArchiveEntry
 ) -> None:
-    """The newest checkpoint has all its files. Earlier ones have only those that changed."""
+    """Add the files of a workspace checkpoint: all for the newest, and only changed files for earlier
+    ones.
+    """
     assignment = item.row.assignment
     files = (await read_checkpoint(export.session, item.content)).files
     if item.is_replaced:

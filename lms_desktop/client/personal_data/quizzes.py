@@ -45,7 +45,10 @@ async def export_answers(
     entry: ArchiveEntry,
     submission: SubmissionRow | None,
 ) -> None:
-    """Add answers and uploads. Without the questions, which is reported, answers appear as stored."""
+    """Add an attempt's answers and uploaded files to an archive entry.
+
+    If the questions cannot be loaded, that is listed as an omission and the answers appear in raw form.
+    """
     prompts: dict[int, ItemPrompt] = {}
     with export.reading(entry.title, _("Questions")):
         prompts = await _load_prompts(export, assignment, answers.number)
@@ -90,7 +93,11 @@ async def export_review(
 
 
 async def _load_prompts(export: StudentCourseExport, assignment: int, number: int) -> dict[int, ItemPrompt]:
-    """As in the app, a student sees a graded quiz's questions again only with their results."""
+    """Return the questions of the student's attempt `number`, by item index.
+
+    As in the app, a student can see a graded quiz's questions again only once their results are released.
+    Until then, this raises `CannotDecryptError`.
+    """
     session = export.session
     quiz = await load_quiz(session, assignment)
     if not export.is_own:

@@ -1,4 +1,4 @@
-"""Exports what is not an item filed under the student: totals, shared records, autosaves, course content."""
+"""Exports the data that `items` does not cover: totals, class-wide records, autosaves and course content."""
 
 from lms_desktop.client.attendance.register import load_register, mark_label
 from lms_desktop.client.courses.images import read_image
@@ -117,7 +117,7 @@ async def _export_autosaves(export: StudentCourseExport, row: AssignmentRow) -> 
 
 
 async def export_attendance(export: StudentCourseExport) -> None:
-    """Add the student's marks from the records of the whole class (instructors)."""
+    """Add the student's attendance marks. Only instructors can, because the records cover the class."""
     register = await load_register(export.session, course=export.course)
     summary = register.summaries().get(export.student)
     if summary is not None and summary.marks:
@@ -127,7 +127,10 @@ async def export_attendance(export: StudentCourseExport) -> None:
 
 
 async def report_loose_scans(export: StudentCourseExport) -> None:
-    """Report the pages outside the student's confirmed scripts, which may be a classmate's (instructors)."""
+    """Raise `CannotDecryptError` if the student has scanned pages that are in no confirmed script.
+
+    Such pages may be a classmate's, so an instructor's export lists them as an omission instead.
+    """
     scans = await export.session.query(list_personal_scans, export.student, export.course)
     loose = {scan.assignment for scan in scans if scan.page not in export.script_pages(scan.assignment)}
     if loose:

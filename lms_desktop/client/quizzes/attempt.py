@@ -63,10 +63,10 @@ from lms_desktop.wire import RULES_VERSION
 
 SAVE_INTERVAL_S: Final = 0.5
 ACK_WAIT_S: Final = 1.0
-"""With `SAVE_INTERVAL_S`, bounds how long input waits before it is sent."""
+"""How long a save waits to be replicated. With `SAVE_INTERVAL_S`, it bounds how long input stays unsent."""
 HEARTBEAT_INTERVAL_MS: Final = 5_000
 INTERRUPTION_MS: Final = 3 * HEARTBEAT_INTERVAL_MS
-"""A longer silence counts as lost time."""
+"""A gap between heartbeats that is longer than this counts as time that the student lost."""
 CHECKPOINT_INTERVAL_MS: Final = 20 * MINUTE
 CHECKPOINT_BUDGET_BYTES: Final = 6_000
 """Larger autosaves are checkpointed proportionally less often, which bounds the log's growth."""
@@ -102,8 +102,9 @@ class QuizAttempt:
     Attributes:
         page: The position in `prompts` that the student is looking at.
         ack: How far the last save has been replicated, or None before the first.
-        is_autosave_missing: The attempt started earlier, but at most a checkpoint of it could be reached,
-            or later answers are quarantined.
+        is_autosave_missing: The attempt was resumed, and its latest answers may be missing. Either no
+            autosave was reachable, apart from any checkpoint in the log, or later answers await confirmation
+            because their signing key was replaced.
     """
 
     def __init__(
@@ -216,7 +217,7 @@ class QuizAttempt:
 
     @property
     def is_saved(self) -> bool:
-        """Whether `ack` applies to the current answers."""
+        """Whether the node has acknowledged the current answers. `ack` says how far they are replicated."""
         return self._acknowledged is self._answers
 
     @property
@@ -303,7 +304,10 @@ class QuizAttempt:
             saver.cancel()
 
     async def tick(self) -> None:
-        """Do whatever is due. A failure is stored in `error`, and the next call tries again."""
+        """Run one round of the work that `run` repeats, such as autosaving and checking the deadline.
+
+        A failure is stored in `error`, and the next call tries again.
+        """
         await self._autosave()
         await self._supervise()
 
@@ -334,7 +338,7 @@ class QuizAttempt:
         return self._answers.is_final and self.state in (AttemptState.ACTIVE, AttemptState.EXPIRED)
 
     async def refresh(self) -> None:
-        """Pick up the staff's changes and the leader's time."""
+        """Reload the quiz, the attempt and any extra time, and synchronise the timer with the Raft leader."""
         session = self._session
         row = self.row
         self.quiz = await load_quiz(session, row.assignment)
@@ -556,7 +560,11 @@ def _newest_confirmed(heads: Sequence[SignedAnswers]) -> SignedAnswers | None:
 
 
 async def _resumed_time(session: Session, heartbeat: tuple[ReceivedValue, AttemptPresence] | None) -> int:
-    """Continue from the last heartbeat's time, unless a clock has been corrected since."""
+    """Return the time (Unix ms) from which a resumed attempt's timer continues.
+
+    This is the last heartbeat's time plus its age. Cluster time is used instead if there is no heartbeat, or
+    if that sum is over a day ahead, as after a wrong clock has been corrected.
+    """
     if heartbeat is None:
         return await cluster_time(session)
     received, presence = heartbeat

@@ -62,7 +62,7 @@ _VERDICTS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class CardCheck:
-    """A verdict. If the school has a card with that number, the rest describes it, from the ledger."""
+    """The result of checking a report card, with the school's details of the card if it knows the number."""
 
     verdict: CardVerdict
     seal: RecordRow | None = None
@@ -74,12 +74,15 @@ class CardCheck:
 
     @property
     def message(self) -> str:
-        """The verdict on a file."""
+        """The verdict in words, for a user who checked a PDF file."""
         return _(_VERDICTS[self.verdict])
 
     @property
     def paper_message(self) -> str:
-        """The verdict on a number, which says nothing about the rest of the paper."""
+        """The verdict in words, for a user who typed the number from a paper card.
+
+        A valid number does not prove that the rest of the paper is unaltered, so the wording is weaker.
+        """
         if self.verdict is CardVerdict.GENUINE:
             return _("The school issued a card with this number. Compare the paper with these details.")
         if self.verdict is CardVerdict.REPLACED:
@@ -88,7 +91,7 @@ class CardCheck:
 
 
 def open_seal(row: RecordRow) -> CardSeal | None:
-    """Decode a public seal, or return None if its author wrote a malformed one."""
+    """Decode a seal, the public record of a signed card's hash. Return None if it is malformed."""
     try:
         context = encryption_context(row, CardSeal.TYPE)
         return decode(CardSeal, decrypt_item(row.student_wrapped_key or b"", row.ciphertext, context))
@@ -97,7 +100,10 @@ def open_seal(row: RecordRow) -> CardSeal | None:
 
 
 def _signing_time(row: RecordRow, seal: CardSeal) -> int:
-    """A seal cannot claim a time after it was committed, so another can always replace it."""
+    """Return when a card counts as signed (Unix ms): the time in its seal, but not after the commit.
+
+    Without this limit, a card that was dated in the future could not be replaced by a newer card.
+    """
     return min(seal.signed, row.timestamp)
 
 
@@ -173,7 +179,10 @@ def read_card_file(path: Path) -> bytes:
 
 
 async def load_checked_card(session: Session, check: CardCheck) -> ReportCard | None:
-    """Return what the checked card says, if the user is its student or in its tutor group and it is kept."""
+    """Return the contents of a checked card, or None if they are no longer stored or cannot be read.
+
+    Only the card's student and the instructors of its tutor group can read them.
+    """
     if (seal := check.seal) is None:
         return None
     address = (seal.course, 0, seal.student, check.term)

@@ -77,7 +77,8 @@ class CardLine:
     Attributes:
         cells: By course.
         card: The last card that was signed.
-        seal: That of the student's current card for the term, which may be another tutor group's.
+        seal: The public record of the student's current card for the term. Another tutor group may have
+            signed that card.
         is_visible: The student can see it, or an earlier card.
         can_sign: False if the student has left the tutor group, or it is archived.
     """
@@ -107,7 +108,7 @@ class CardLine:
 
 @dataclass(frozen=True, slots=True)
 class CardSheet:
-    """A tutor group's cards for one term. Its methods reflect what is typed into `comments`.
+    """A tutor group's report cards for one term. Its methods include unsaved edits in `comments`.
 
     Attributes:
         subjects: By course, in the order of their titles.
@@ -168,7 +169,10 @@ class CardSheet:
         return ""
 
     def state(self, line: CardLine) -> CardState:
-        """Return where a card stands. One that can no longer be signed is never out of date."""
+        """Return whether a student's card is unsigned, signed, released or out of date.
+
+        A card is never out of date if no replacement can be signed, as when the student has left the group.
+        """
         if line.card is None:
             return CardState.UNSIGNED
         if line.can_sign and not (line.is_sealed and line.card.content.text == self.card_text(line)):
@@ -205,7 +209,10 @@ async def _load_cells(
 
 
 async def _has_conflict(session: Session, course: int, newest: RecordRow) -> bool:
-    """Compare the versions of a report that were issued to the tutor group `course`."""
+    """Return whether `newest` overwrote a colleague's different report without its author having seen it.
+
+    Only the versions that were issued to the tutor group `course` are compared.
+    """
     address = (newest.course, 0, newest.student, newest.slot)
     versions = await session.query(list_records, TermReport.TYPE, 0, *address, history=True)
     rows = await session.query(get_records, tuple(row.item for row in versions), course)
@@ -281,7 +288,7 @@ async def load_card_sheet(
 
 
 async def reload_cards(session: Session, sheet: CardSheet) -> CardSheet:
-    """Return the current state of a sheet, with what is being typed. Raises like `load_card_sheet`."""
+    """Reload a sheet, keeping the comments that are being typed. Raises like `load_card_sheet`."""
     return await load_card_sheet(
         session, course=sheet.course.course, term=sheet.term, comments=sheet.comments
     )

@@ -75,7 +75,7 @@ def too_long_error(name: str = "") -> InvalidInputError:
 
 
 def _find_rival(versions: Sequence[tuple[RecordRow, ReportText]]) -> RivalText | None:
-    """Return the colleague's text that the last of these versions replaced unseen, if it differs."""
+    """Return a colleague's different text that the last version overwrote without having seen it, or None."""
     if not versions or not versions[-1][0].conflicting:
         return None
     newest, current = versions[-1]
@@ -86,7 +86,10 @@ def _find_rival(versions: Sequence[tuple[RecordRow, ReportText]]) -> RivalText |
 
 
 class DraftStore:
-    """The drafts of one course and term. `kind` is `TermDraft` or a subclass. Call `load` first."""
+    """The comments and grade overrides of one course and term that have not been issued yet.
+
+    `kind` is `TermDraft` or a subclass. Call `load` first.
+    """
 
     def __init__(self, session: Session, kind: type[TermDraft], course: int, term: int) -> None:
         self._session = session
@@ -209,7 +212,11 @@ class DraftStore:
             await self._settle(writes)
 
     async def _settle(self, writes: Sequence[WriteResult]) -> None:
-        """Wait without the lock, so that a slow commit does not keep further text out of the outbox."""
+        """Wait for the outcomes of `writes`, and reload the drafts.
+
+        Call this without holding the lock, so that a slow commit does not keep further text out of the
+        outbox.
+        """
         for sent in writes:
             await self._session.wait_for_outcome(sent.item, record_label(self._kind.TYPE))
         await self.load()

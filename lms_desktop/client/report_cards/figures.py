@@ -37,7 +37,10 @@ def term_end(term: SchoolTerm, zone: str) -> int:
 
 
 def term_to_report(terms: Sequence[SchoolTerm], now: int, zone: str) -> SchoolTerm:
-    """Return the current school year's last term that is half over at `now` (Unix ms), or else its first."""
+    """Return the term that reports are most likely wanted for at `now` (Unix ms).
+
+    This is the current school year's latest term that is at least half over, or else its first term.
+    """
     today = to_local(now, zone).date().toordinal()
     year = next((term for term in reversed(terms) if term.first <= today), terms[0]).year
     current = [term for term in terms if term.year == year]

@@ -42,7 +42,7 @@ class IssueState(Enum):
 
     NOT_ISSUED = auto()
     WAITING = auto()
-    """It is in this computer's outbox."""
+    """The grade has been issued, but is still waiting in this computer's outbox."""
     ISSUED = auto()
     OUT_OF_DATE = auto()
     CONFLICT = auto()
@@ -88,7 +88,7 @@ class TermLine:
 
 @dataclass(frozen=True, slots=True)
 class TermSheet:
-    """A course's term grades. Its methods reflect what is typed into `drafts`.
+    """A course's grades for one term. Its methods include unsaved edits in `drafts`.
 
     Attributes:
         recipients: Describes each tutor group of its students, by course ID.
@@ -176,7 +176,7 @@ def _queue_name(course: int, term: int, student: int) -> str:
 
 
 def find_replaced(versions: Sequence[LoadedRecord[TermReport]]) -> LoadedRecord[TermReport] | None:
-    """Return the colleague's report that the last version replaced unseen, unless both say the same."""
+    """Return a colleague's different report that the last version overwrote without having seen it."""
     if not versions or not versions[-1].row.conflicting:
         return None
     newest = versions[-1]
@@ -197,7 +197,10 @@ async def _load_versions(
 async def _list_expected(
     session: Session, course: int, term: SchoolTerm, tutees: Sequence[TuteeRow]
 ) -> set[int]:
-    """A course that was set up after the term reports on its current students."""
+    """Return the students who should get a grade: those who were enrolled at the end of the term.
+
+    If there were none, as in a course that was set up after the term, the current students are returned.
+    """
     rows = await session.query(list_term_students, course, term_end(term, session.zone))
     return {row.student for row in rows} or {row.student for row in tutees if row.is_enrolled}
 

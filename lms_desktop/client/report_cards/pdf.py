@@ -14,7 +14,10 @@ from lms_desktop.i18n import _
 from lms_desktop.school.report_cards.cards import CardSubject, CardText
 
 SIZE_STEP = 16_384
-"""Every computer sees a file's size, in which a line about absences would show. PDFs are padded to this."""
+"""A card's PDF is padded to a multiple of this many bytes.
+
+Every computer can see a file's size, which could otherwise reveal details such as a line about absences.
+"""
 _RULE = "border-top: 1px solid black"
 
 
@@ -46,7 +49,7 @@ async def render_card(text: CardText, code: int, signer: str, signed: int, zone:
 
 
 def _pad(pdf: bytes) -> bytes:
-    """Insert a comment after the trailer, where it moves no object."""
+    """Pad a PDF to a multiple of `SIZE_STEP` with a comment after its trailer, so that no offset changes."""
     end = pdf.rindex(b"startxref")
     spaces = -(len(pdf) + len(b"%\n")) % SIZE_STEP
     return pdf[:end] + b"%" + b" " * spaces + b"\n" + pdf[end:]

@@ -32,7 +32,7 @@ from lms_desktop.trust.grade_reports import GradeReport
 
 @dataclass(slots=True)
 class SignedCards:
-    """The result of `sign_cards`: each student's current card, or else (name, reason)."""
+    """The result of `sign_cards`: the current cards, and (name, reason) for each student who was skipped."""
 
     cards: list[tuple[CardLine, LoadedRecord[ReportCard]]] = field(default_factory=list)
     skipped: list[tuple[str, str]] = field(default_factory=list)
@@ -86,7 +86,10 @@ async def _build_card(session: Session, sheet: CardSheet, line: CardLine) -> tup
 async def _store_card(
     session: Session, sheet: CardSheet, line: CardLine, card: ReportCard, file: bytes
 ) -> LoadedRecord[ReportCard]:
-    """The seal comes last, so that a card never counts as replaced by one that was not stored."""
+    """Save a signed card and then its seal, the public record of its hash, and wait for both to commit.
+
+    A new seal marks earlier cards as replaced, so it is written only after the new card has been stored.
+    """
     course = sheet.course.course
     replaces = line.card.row.item if line.card else None
     sent = await save_record(

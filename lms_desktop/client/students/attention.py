@@ -22,7 +22,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.people import list_people
 
 MAX_AGE_MS: Final = 60 * MINUTE
-"""A course is assessed again this often, because old work and lessons stop counting without any change."""
+"""How often a course is reassessed even if no data changes, because old work and lessons stop counting."""
 _STUDENT_AREAS: Final = Changes.SUBMISSIONS | Changes.GRADES
 _SCHOOL_AREAS: Final = Changes.COURSES | Changes.PEOPLE | Changes.ERASED | Changes.SCHOOL
 ATTENTION_CHANGES: Final = _STUDENT_AREAS | _SCHOOL_AREAS | Changes.ASSIGNMENTS | Changes.ATTENDANCE
@@ -70,7 +70,7 @@ class AttentionReport:
 
 
 class _CourseAssessor:
-    """One course's lines, attendance and concerns. It reloads only what `pending` affects."""
+    """Keeps the concerns about one course's students, and reloads only what the `pending` changes affect."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

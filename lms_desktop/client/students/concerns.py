@@ -1,4 +1,4 @@
-"""Decides what is a reason for concern about a student in one course. Pure.
+"""Decides whether overdue work, absences or a falling total make a student a concern in one course.
 
 The rules are stated for teachers in `docs/guides/running-a-class.md`. Percentages are integer hundredths.
 """
@@ -29,9 +29,12 @@ WINDOW_MS: Final = 28 * DAY
 MIN_ABSENCES: Final = 2
 MIN_FALL: Final = 1_000
 BASELINE_RESULTS: Final = 3
-"""A student's first results never count as recent, because a total of fewer varies too much."""
+"""How many of a student's first results always belong to the baseline from which a fall is measured.
+
+A total of fewer results varies too much to compare with.
+"""
 FALL_PER_WEIGHT: Final = 500
-"""In the ranking, a fall of this much weighs as much as one overdue assignment or one absence."""
+"""A fall of the total by this many hundredths of a per cent ranks like one overdue assignment or absence."""
 _LEFT_OUT: Final = GradebookCell(GradeMark(exempt=True), GradeMark(exempt=True))
 
 
@@ -43,7 +46,7 @@ class MissingWork(NamedTuple):
 
 
 class FallingTotal(NamedTuple):
-    """The total without the recent results, and the total that the gradebook shows."""
+    """A student's course total before and after their recent results, in hundredths of a per cent."""
 
     earlier: int
     current: int
@@ -51,7 +54,7 @@ class FallingTotal(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Concerns:
-    """The reasons that apply. It is false if there are none.
+    """The reasons why a student needs attention in one course. The object is falsy if there are none.
 
     Attributes:
         absent: Unexcused absences from `lessons` recent lessons, or 0 if they are below `MIN_ABSENCES`.
@@ -67,7 +70,7 @@ class Concerns:
 
     @property
     def weight(self) -> int:
-        """How much they count in the ranking."""
+        """The severity by which students are ranked. Each overdue assignment and each absence adds 1."""
         fall = (self.fall.earlier - self.fall.current) // FALL_PER_WEIGHT if self.fall else 0
         return self.overdue + self.absent + fall
 

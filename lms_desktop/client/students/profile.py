@@ -43,7 +43,7 @@ class CourseStanding:
 
 @dataclass(frozen=True, slots=True)
 class UnreadableCourse:
-    """A course about which something is not known, and a sentence that says why."""
+    """A course whose grades or attendance could not all be read, and a sentence that says why."""
 
     course: CourseRow
     reason: str
@@ -101,7 +101,10 @@ def describe_attendance_error(error: CannotDecryptError) -> str:
 
 
 async def _load_standing(session: Session, course: CourseRow, person: PersonRow) -> list[CourseStanding]:
-    """Return one standing, or none if the student has just moved out of an assistant's group."""
+    """Return how a student is doing in a course, as a list of one element.
+
+    The list is empty if the user is a teaching assistant and the student has just left their group.
+    """
     student = person.person
     loader = await open_taught_gradebook(session, course, student=student)
     book = loader.book

@@ -1,4 +1,4 @@
-"""Which students the user teaches. Only they have a page."""
+"""Finds the students whom the user teaches. The user can open the profile page of only these students."""
 
 from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.gradebook.loading import GradebookLoader
@@ -8,7 +8,9 @@ from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 
 
 async def list_taught_courses(session: Session, *, archived: bool = False) -> list[CourseRow]:
-    """Return the courses in which the user is an instructor or assistant. Administrators get no others."""
+    """Return the courses in which the user is an instructor or assistant, even if they are an
+    administrator.
+    """
     return [row for row in await list_courses(session, archived=archived) if row.teaches]
 
 

@@ -1,4 +1,8 @@
-"""Submission receipts: fetch the voter's signed statement, add the file list and export a PDF."""
+"""Submission receipts: fetch the voter's signed statement, add the file list and export a PDF.
+
+A voter is one of the computers that take part in Raft quorums. Its signature proves that the school accepted
+a submission. The voter cannot decrypt the file list, so the student's app adds the list and its nonce.
+"""
 
 import asyncio
 import time

@@ -184,10 +184,10 @@ class PendingUpload(Record):
 
 @dataclass(frozen=True, slots=True)
 class UploadKey:
-    """An item key that is kept between attempts, so that they all produce the same chunks.
+    """A submission's encryption key, kept between upload attempts so that they produce the same chunks.
 
     Attributes:
-        is_used: An earlier attempt may have stored some of them.
+        is_used: An earlier attempt may already have stored some of the chunks.
     """
 
     item_key: bytes
@@ -504,7 +504,7 @@ async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
 
 
 async def restore_upload(session: Session, *, upload: PendingUpload) -> None:
-    """Undo `discard_upload`. Raises FileWriteError."""
+    """Save the record of a discarded upload again, so that it can be resumed. Raises `FileWriteError`."""
     await session.local_autosaves.save(_UPLOAD_KEY_PREFIX + upload.client_session.hex(), upload)
 
 
@@ -574,7 +574,8 @@ async def _record_upload(
     This is best effort: the node can store the submission even if the user's folder is full.
     """
     client_session = random_bytes(CLIENT_SESSION_BYTES)
-    # After every earlier version, even if cluster time stands still because the clocks are behind.
+    # Date this submission after every earlier version, even if cluster time is standing still because the
+    # clocks are behind.
     versions = await session.query(list_submission_versions, assignment, session.person.number, ())
     queued_ms = max([await session.now_ms(), *(_plausible_queue_time(row) + 1 for row in versions)])
     title = (await get_assignment(session, assignment)).content.title
@@ -713,7 +714,10 @@ async def _last_version(session: Session, assignment: int) -> SubmissionRow | No
 
 
 async def _find_replaced(session: Session, assignment: int, *, is_remote: bool) -> int | None:
-    """Return the ID of the newest version. At the gateway, it may only commit while the next one uploads."""
+    """Return the ID of the student's newest submission, which the next one replaces, or None.
+
+    Through the gateway, submissions in the outbox count too, because they may commit during the next upload.
+    """
     waiting = await list_waiting_versions(session, assignment) if is_remote else {}
     versions = {command_id.reference: queued_at for command_id, queued_at in waiting.items()}
     if last := await _last_version(session, assignment):
@@ -740,14 +744,20 @@ async def has_submitted_since(session: Session, assignment: int, queued_ms: int)
 
 
 async def _is_superseded(session: Session, assignment: int, item: OutboxItem) -> bool:
-    """Go by the submission's own time, which is cluster time. The outbox notes that of the local clock."""
+    """Return whether the student has made another submission since the one in `item`.
+
+    The comparison uses the cluster time inside the command, because the outbox records only the local clock.
+    """
     raw = await session.link.call(GetEnvelope(*item.key))
     queued_ms = decode(Submission, Envelope.parse(raw).body).queued_at if raw else item.queued_ms
     return await has_submitted_since(session, assignment, queued_ms)
 
 
 def _plausible_queue_time(row: SubmissionRow) -> int:
-    """A version cannot have been queued long after it arrived, whatever its computer's clock said."""
+    """Return when a submission was queued (Unix ms), but at most a minute after its log entry's time.
+
+    A later time can only come from a computer whose clock was ahead.
+    """
     return min(row.queued_at, row.timestamp + MINUTE)
 
 

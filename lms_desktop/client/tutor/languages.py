@@ -11,7 +11,7 @@ _SAFETY_LANGUAGES: Final = (*_SEARCH_LANGUAGES, "sw")  # those of `safety_phrase
 
 
 def describe_safety_languages() -> str:
-    """Return the translated notice for administrators."""
+    """Return a translated notice for administrators that lists the languages of the safety check."""
     return _(
         "The safety check covers Arabic, English, French, German, Hindi (also in Latin letters), Polish, "
         "Portuguese, Spanish, Swahili, Turkish and Ukrainian. No native speaker has reviewed it."

@@ -51,7 +51,9 @@ def keeps_results(session: Session) -> bool:
 
 
 def note_result(session: Session, course: int, results: Iterable[PracticeResult], token: str) -> None:
-    """Keep a first try on this computer for `send_results`, if the user `keeps_results`.
+    """Autosave the result of a first try at a question, for `send_results` to send later.
+
+    Nothing is saved unless `keeps_results` is true.
 
     It never waits. A failure to write is reported through `Session.on_autosave_error`.
 
@@ -72,7 +74,10 @@ class AttemptResults:
         self._tried: set[int] = set()
 
     def note(self, response: Response) -> None:
-        """Call this when a response is checked or submitted. One that the key cannot mark is left out."""
+        """Record whether the first response to a question is correct. Call it on checking or submitting.
+
+        Responses that must be graded by hand are ignored.
+        """
         attempt = self._attempt
         key = attempt.question_set.answer_key
         prompt = next((prompt for prompt in attempt.questions if prompt.item == response.item), None)
@@ -132,7 +137,10 @@ async def _delete_drafts(session: Session, names: Iterable[str]) -> None:
 
 
 def pack_results(results: Iterable[PracticeResult]) -> list[PracticeResults]:
-    """Split results into batches that fit their padding. A right and a wrong answer take the same space."""
+    """Split results into batches of at most `PADDED_RESULTS_BYTES`.
+
+    Right and wrong answers take the same space, so the number of batches does not reveal the score.
+    """
     batches: list[PracticeResults] = []
     for result in results:
         if batches:

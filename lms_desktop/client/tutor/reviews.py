@@ -45,23 +45,28 @@ class ClassSkill:
 
     @property
     def checked(self) -> AnswerTally:
-        """All of their answers that an answer key marked."""
+        """The class's combined tally of answers that were marked with an answer key."""
         return sum((state.checked for _student, state in self.students), AnswerTally())
 
     @property
     def self_marked(self) -> AnswerTally:
-        """All of the answers that they marked themselves."""
+        """The class's combined tally of answers that the students marked themselves."""
         return sum((state.self_marked for _student, state in self.students), AnswerTally())
 
     @property
     def struggling_count(self) -> int:
-        """How many of them did not pass their latest review."""
+        """The number of students who did not pass their latest review of this skill."""
         return sum(not state.is_recalled for _student, state in self.students)
 
 
 @dataclass(frozen=True, slots=True)
 class ClassSkills:
-    """Skills, those with the most struggling students first, and the students with unreadable results."""
+    """A class's practice results by skill.
+
+    Attributes:
+        skills: Sorted by the number of struggling students, highest first.
+        unreadable: The students who have results that could not be decrypted.
+    """
 
     skills: tuple[ClassSkill, ...]
     unreadable: tuple[MemberRow, ...]

@@ -40,7 +40,7 @@ from lms_desktop.web.sending import send_once
 LONG_POST_CHARACTERS: Final = 1_000
 LONG_POST_LINES: Final = 12
 NEW_REPLY_S: Final = 300
-"""How long a reply keeps its mark after it is first shown. The ledger counts it as read at once."""
+"""How long a reply is labelled as new after it is first shown. The ledger counts it as read at once."""
 
 
 class PostFormKind(StrEnum):
@@ -340,7 +340,7 @@ async def saved_text(app: App, *, assignment: str) -> Element:
 
 
 def _saved_text_cards(autosaves: Mapping[str, str]) -> Iterable[Element]:
-    """Keep text within reach whose form is on another page, or is no longer offered."""
+    """Yield a card for each unposted text whose form is on another page, or is no longer offered."""
     for name, text in autosaves.items():
         _topic, assignment, _kind, post = name.split("/")
         yield h(

@@ -97,7 +97,10 @@ def _answer_row(answer: PublishedAnswer, zone: str) -> Element:
 
 
 async def _waiting_notice(session: Session) -> Element | None:
-    """Account for messages that are at school but not yet in the ledger, as at night."""
+    """Return a banner that counts the messages that have reached the school but not committed yet.
+
+    This happens when too few of the school's computers are on, as at night.
+    """
     count = await api.count_unsent(session)
     text = ngettext(
         "{n} message has reached the school and will be delivered later.",
@@ -154,7 +157,10 @@ def _post_card(session: Session, post: Post, course: int) -> Element:
 
 
 def _read_markers(items: list[int]) -> Element:
-    """Parts run only once their screen is shown, so loading a screen in advance marks nothing."""
+    """Return hidden elements that mark these messages as read once the screen is displayed.
+
+    Loading a screen in advance therefore marks nothing as read.
+    """
     return h("div", (part("messages.mark_read", item=item) for item in items), hidden=True)
 
 

@@ -91,7 +91,7 @@ def _key(subject: RegradeSubject) -> str:
 
 
 async def show_form(app: App, assignment: int, question: int | None = None) -> Element:
-    """Show the form. `question` is the `ItemPrompt.item` to select."""
+    """Show the form for a regrade request. `question` is the `ItemPrompt.item` to preselect."""
     details, subjects = await _load_subjects(await app.session(), assignment)
     options = (
         h(

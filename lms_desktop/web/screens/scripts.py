@@ -55,7 +55,7 @@ from lms_desktop.web.screens.files import IMAGE_TYPE, Marks, Progress, draw_anno
 from lms_desktop.wire import decode, encode
 
 MAX_KEPT_PAGES: Final = 30
-"""In memory, so that going between questions and pages downloads nothing twice."""
+"""How many page images stay in memory, so that switching between questions and pages downloads less."""
 
 
 def summary_part(row: AssignmentRow) -> Element | None:
@@ -87,7 +87,10 @@ async def summary(app: App, *, course: str, assignment: str, is_quiz: bool) -> E
 
 
 async def _load(session: Session, assignment: int) -> tuple[AssignmentRow, Script, Marks]:
-    """Return the script's annotations turned about the origin, as `viewer.js` turns their pages."""
+    """Return an assignment, the student's script (their scanned pages) and its numbered annotations.
+
+    The annotations are rotated about the origin, because `viewer.js` rotates their pages in the same way.
+    """
     row = await get_assignment(session, assignment)
     key = {"course": row.course, "assignment": assignment}
     script, stored = await asyncio.gather(
@@ -153,7 +156,7 @@ def _page(script: Script, index: int, marks: Marks, outlined: Sequence[Box] = ()
 
 
 def _long_side(page: ScriptPage) -> float:
-    """Return it in annotations' units, as in the PDF that graders annotate."""
+    """Return the length of a page's longer side in annotation units, as in the PDF that graders annotate."""
     if page.printed is not None and page.reading.is_straightened:
         return max(page.printed.width, page.printed.height)
     return DEFAULT_LONG_SIDE_PT * UNITS_PER_POINT

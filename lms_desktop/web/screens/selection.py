@@ -181,7 +181,11 @@ async def warnings(app: App, *, assignment: str) -> Element | None:
 
 
 async def _compare(app: App, selection: StoredSelection) -> PreparedSubmission:
-    """Compare a selection with the last version, which at night is not in the ledger yet."""
+    """Compare the chosen files with the assignment's requirements and the student's last submission.
+
+    That submission may still be waiting at the gateway, as at night. Its arrival receipt then lists its
+    files.
+    """
     session = await app.session()
     results = [
         InvalidFileError(file.sources[0].problem)
@@ -199,7 +203,7 @@ async def _compare(app: App, selection: StoredSelection) -> PreparedSubmission:
 
 
 def leftover_card(selection: StoredSelection) -> Element:
-    """Keep chosen files within reach when their assignment has no form for them."""
+    """Build a card to submit, download or delete chosen files whose assignment shows no form for them."""
     assignment = selection.assignment
     downloads = (
         button(

@@ -16,19 +16,24 @@ from lms_desktop.school.quizzes.quizzes import FIXED_SETTINGS
 
 
 class Difference(Enum):
-    """How a part of a copy relates to the corrected one."""
+    """Why a part of a copy, such as its title, differs from the same part of the corrected item."""
 
     OUTDATED = auto()
-    """It is what the corrected item had before the edit."""
+    """The copy still has the value that the corrected item had before the edit."""
     CONFLICTING = auto()
-    """It is something else, or the earlier value is unknown."""
+    """The copy has neither the old nor the new value, or the old value is unknown."""
     FIXED = auto()
-    """It cannot be replaced, because the copy is a published quiz."""
+    """The part cannot be replaced, because the copy is a published quiz."""
 
 
 @dataclass(frozen=True, slots=True)
 class Correction:
-    """An edit of the `parts` of an item. Without `before`, it is a comparison of the item as it is."""
+    """An edit of an item that can be applied to its copies in other courses.
+
+    Attributes:
+        before: The item before the edit, or None to compare the copies with the item as it is now.
+        parts: The parts to compare, such as the title or the rubric.
+    """
 
     before: CopyState | None
     after: CopyState

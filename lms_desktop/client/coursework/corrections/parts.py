@@ -35,11 +35,14 @@ PlanContent = Assignment | Material | Section
 OWN_FIELDS: Final = frozenset(
     {"opens", "due", "closes", "zone", "selected_only", "scale", "solutions", "is_subheading"}
 )
-"""The content fields that each copy keeps. Every other one belongs to a `ItemPart`."""
+"""The content fields that a correction never changes in a copy. All others belong to an `ItemPart`."""
 
 
 class ItemPart(Enum):
-    """A label, and the fields that are valid only together."""
+    """A part of an item that is corrected as a whole, such as its title or its grading.
+
+    Each value is the part's label and the names of its fields, which are only valid together.
+    """
 
     TITLE = N_("Title"), ("title",)
     TEXT = N_("Text"), ("text",)
@@ -68,7 +71,7 @@ class ItemPart(Enum):
 
     @property
     def label(self) -> str:
-        """Its translated name."""
+        """The part's name in the user's language."""
         return _(self._label)
 
 
@@ -78,7 +81,8 @@ class CopyState:
 
     Attributes:
         revision: The committed revision if it is published, and otherwise 0.
-        values: By the field names of `ItemPart`, in a form that can be compared between courses.
+        values: The item's values, keyed by the field names of `ItemPart`, in a form that can be compared
+            between courses.
         work: Set for an assignment or quiz.
         is_waiting: It is a draft that an unsynced edit replaces.
     """

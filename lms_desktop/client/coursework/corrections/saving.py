@@ -1,4 +1,4 @@
-"""Saves a correction in one copy, with the edits that its own forms would make."""
+"""Applies a correction to one copy of an item, with the same commands as editing that copy by hand."""
 
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -180,7 +180,7 @@ async def _save_quiz_draft(session: Session, edit: CopyEdit) -> None:
 
 
 async def _save_rubric_and_tests(session: Session, edit: CopyEdit) -> str:
-    """Return a note about the grades that change."""
+    """Save the corrected rubric and tests in the copy. Return a note on how many grades change, or ""."""
     work = edit.copy.work
     content = edit.content
     if (
@@ -214,7 +214,7 @@ async def _save_rubric_and_tests(session: Session, edit: CopyEdit) -> str:
 
 
 def _kept_shares(correction: Correction) -> bool:
-    """Return whether the edit of the rubric kept each score's share of a criterion."""
+    """Return whether the user chose to rescale existing scores when they changed a criterion's points."""
     before = correction.before.rubric if correction.before else None
     after = correction.after.rubric
     if before is None or after is None:
