@@ -3,11 +3,10 @@
 import asyncio
 import contextlib
 import time
-from collections import defaultdict
 from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from msgspec import structs
 
@@ -60,6 +59,8 @@ from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.wire import added_fields, encode, required_version
+
+T = TypeVar("T")
 
 _POLL_INTERVAL_S = 2.0
 
@@ -176,16 +177,9 @@ class Session:
         self._unsubscribers: list[Callable[[], None]] = []
         self._lock_callbacks: list[Callable[[], None]] = []
         self._signed_out = False
+        self._feature_states: dict[type, Any] = {}
         self.last_writes: dict[tuple[str, int, int], int] = {}
         """ID of the user's latest local write, committed or not, by (kind, assignment, student)."""
-        self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
-        """Serialises grade writes per (assignment, student), since each must reference the previous one."""
-        self.practice_lock = asyncio.Lock()
-        """Held while practice results are sent, so that two pages do not both send them."""
-        self.attendance_lock = asyncio.Lock()
-        """Held while a lesson's save enters the outbox, so that a page that opens meanwhile shows it."""
-        self.score_checks: dict[tuple[int, int], Any] = {}
-        """The latest `ScoreCheck` of each saved quiz grade that was loaded, by (assignment, student)."""
         self.edits: dict[int, tuple[int, Any]] = {}
         """Maps a version that the user edited to the newest (version, content) known to this session."""
 
@@ -193,6 +187,17 @@ class Session:
     def client_session(self) -> bytes:
         """The random ID of the numbered sequence of commands that `send` currently appends to."""
         return self._client_session
+
+    def feature_state(self, cls: type[T]) -> T:
+        """Return this session's single instance of `cls`, creating it without arguments on first use.
+
+        A feature defines such a class for a lock or a cache that all of the user's pages must share. The
+        instance lives as long as the session, and is kept while the session is locked.
+        """
+        if cls not in self._feature_states:
+            self._feature_states[cls] = cls()
+        state: T = self._feature_states[cls]
+        return state
 
     # Keys
 

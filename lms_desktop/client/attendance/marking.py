@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.attendance.lesson_key import LessonKey
 from lms_desktop.client.attendance.merging import Lesson
-from lms_desktop.client.attendance.register import QueuedLessonChange, Register, queued_prefix
+from lms_desktop.client.attendance.register import LessonSaveLock, QueuedLessonChange, Register, queued_prefix
 from lms_desktop.client.queued_edits import list_queued_edits, remember_edit
 from lms_desktop.client.records import save_record
 from lms_desktop.client.session import Session, WriteResult
@@ -87,7 +87,7 @@ def discard_sheet(session: Session, course: int, sheet: MarkSheet) -> None:
 async def load_unsaved_sheets(session: Session, register: Register) -> dict[LessonKey, MarkSheet]:
     """Return the course's marks on this computer that were never saved, or whose save was rejected."""
     course = register.course
-    async with session.attendance_lock:
+    async with session.feature_state(LessonSaveLock):
         await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)  # Deletes settled ones.
         await _settle_sent_sheets(session, course)
         kept = await session.local_autosaves.load_all(_autosave_prefix(course), MarkSheet)
@@ -129,7 +129,7 @@ async def save_marks(session: Session, register: Register, sheet: MarkSheet) -> 
     students = sorted(attendee.student for attendee in register.attendees if attendee.is_enrolled_on(day))
     marks = tuple(StudentMark(student, changes.get(student)) for student in students)
     change = LessonChange(LessonAction.MARK, sheet.seen, marks, sheet.log_time, sheet.erasure_stamp)
-    async with session.attendance_lock:
+    async with session.feature_state(LessonSaveLock):
         sent = await _enqueue(session, course, sheet.key, change)
         autosave_sheet(session, course, replace(sheet, sent=sent.record_id))
         discard_sheet(session, course, sheet)
@@ -138,14 +138,14 @@ async def save_marks(session: Session, register: Register, sheet: MarkSheet) -> 
 
 async def delete_lesson(session: Session, *, course: int, lesson: Lesson) -> WriteResult:
     """Delete a lesson. It stays if a colleague marks it concurrently. Raises like `save_marks`."""
-    async with session.attendance_lock:
+    async with session.feature_state(LessonSaveLock):
         sent = await _enqueue(session, course, lesson.key, LessonChange(LessonAction.DELETE, lesson.versions))
     return await _await_outcome(session, sent)
 
 
 async def undo_deletion(session: Session, *, course: int, key: LessonKey, deletion: int) -> WriteResult:
     """Restore a lesson, given the record ID that `delete_lesson` returned. Raises like `save_marks`."""
-    async with session.attendance_lock:
+    async with session.feature_state(LessonSaveLock):
         sent = await _enqueue(session, course, key, LessonChange(LessonAction.UNDO_DELETE, (deletion,)))
     return await _await_outcome(session, sent)
 

@@ -1,5 +1,6 @@
 """A course's lessons with their marks, and each student's totals. Only its instructors can read them."""
 
+import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -42,6 +43,13 @@ _MARK_LABELS: Final = {
     Mark.EXCUSED: N_("Excused"),
     None: N_("Unresolved"),
 }
+
+
+class LessonSaveLock(asyncio.Lock):
+    """Held while changes to a lesson are being added to the outbox.
+
+    A page that loads the register waits for this lock, so that it does not miss a save that is under way.
+    """
 
 
 def mark_label(mark: Mark | None) -> str:
@@ -314,7 +322,7 @@ async def _load_saves(
 ) -> dict[int, list[LessonSave]]:
     # The outbox is read first, so that a save that commits meanwhile is not missed.
     queued = []
-    async with session.attendance_lock:
+    async with session.feature_state(LessonSaveLock):
         if await session.uncommitted_ids():  # Listing opens every local autosave.
             queued = await list_queued_edits(session, queued_prefix(course), QueuedLessonChange)
     rows = await session.query(list_lesson_changes, course, slots[0], slots[-1]) if slots else []

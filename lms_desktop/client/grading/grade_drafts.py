@@ -6,6 +6,7 @@ not conflict with each other: the last one wins.
 """
 
 import asyncio
+from collections import defaultdict
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import AsyncExitStack, asynccontextmanager
 
@@ -34,6 +35,13 @@ from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import limits
 from lms_desktop.school.courses.assignments import AssignmentRow, GradingType
 from lms_desktop.school.grading.grades import GradeDraft, list_grade_history
+
+
+class GradeLocks(defaultdict[tuple[int, int], asyncio.Lock]):
+    """A session's locks for writing grades, by (assignment ID, student ID). See `lock_grade`."""
+
+    def __init__(self) -> None:
+        super().__init__(asyncio.Lock)
 
 
 async def save_grade_draft(
@@ -101,7 +109,7 @@ async def update_grade_drafts(
     assignment = grading_list.row.assignment
     async with AsyncExitStack() as locks:
         for student in sorted(students):
-            await locks.enter_async_context(session.grade_locks[assignment, student])
+            await locks.enter_async_context(session.feature_state(GradeLocks)[assignment, student])
         local_drafts = {
             student: await load_grade_form(session, assignment=assignment, student=student)
             for student in await find_grade_forms(session, assignment, students)
@@ -189,7 +197,7 @@ async def save_rescored_drafts(
         return grading_list
     for done, (row, content) in enumerate(rescored):
         on_progress(done, len(rescored))
-        async with session.grade_locks[assignment, row.student]:
+        async with session.feature_state(GradeLocks)[assignment, row.student]:
             if await find_grade_to_replace(session, assignment, row) == row.grade:
                 graded = _with_graded_script(row.with_choice(row.saved_choice))
                 await send_draft(session, graded, content, row.grade, None, automatic=True)
@@ -206,7 +214,7 @@ async def lock_grade(
     uses it to tell whether the grader has typed more in the meantime.
     """
     autosaved = asyncio.ensure_future(load_grade_form(session, assignment=assignment, student=row.student))
-    async with session.grade_locks[assignment, row.student]:
+    async with session.feature_state(GradeLocks)[assignment, row.student]:
         yield await autosaved
 
 
@@ -222,7 +230,7 @@ async def send_draft(
 ) -> WriteResult:
     """Validate and send a draft that supersedes the grade with the ID `replaces`.
 
-    The caller must hold `lock_grade`.
+    The caller must hold the grade's lock; see `lock_grade`.
 
     Args:
         autosaved: The value that `lock_grade` yielded.

@@ -12,7 +12,7 @@ graders' marks, until staff accept the new score in a preview.
 import asyncio
 import contextlib
 import hashlib
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, Self
@@ -390,6 +390,19 @@ class _NewScore(NamedTuple):
     is_kept: bool
 
 
+class SharedScoringState:
+    """What all the `QuizScorer` objects of one session share.
+
+    Attributes:
+        locks: By assignment ID. They stop two pages from scoring the same quiz at once.
+        checks: The latest check of each saved quiz grade that was loaded, by (assignment ID, student ID).
+    """
+
+    def __init__(self) -> None:
+        self.locks: defaultdict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self.checks: dict[tuple[int, int], ScoreCheck] = {}
+
+
 class QuizScorer:
     """Loads and scores one quiz for `students`, or all whom the user teaches. It caches key and answers."""
 
@@ -411,7 +424,9 @@ class QuizScorer:
         self._queued_marks: dict[_MarkAddress, tuple[int, ResponseMark]] = {}
         self._scripts = ScriptAnswerStore(session)
         self._load_lock = asyncio.Lock()
-        self._score_lock = session.grade_locks[assignment, 0]  # shared by all scorers of this quiz
+        shared = session.feature_state(SharedScoringState)
+        self._score_lock = shared.locks[assignment]
+        self._score_checks = shared.checks
 
     async def load(self, *, reread: bool = False) -> QuizResults:
         """Return the current results. Raises like `load_staff_questions`.
@@ -468,7 +483,7 @@ class QuizScorer:
         for row in results.grading_list.rows:
             if row.student not in results.students or not saved_attempts(row):
                 continue
-            check: ScoreCheck | None = self._session.score_checks.get((self._assignment, row.student))
+            check = self._score_checks.get((self._assignment, row.student))
             if check is None or not check.applies_to(row):
                 unchecked.append(row)
             elif check.inputs != inputs[row.student] or row.student in self._checked_students:
@@ -529,7 +544,7 @@ class QuizScorer:
         return {record.row.student: record.content for record in records}
 
     def _remember(self, student: int, check: ScoreCheck) -> None:
-        self._session.score_checks[self._assignment, student] = check
+        self._score_checks[self._assignment, student] = check
         self._checked_students.add(student)
 
     async def accept_new_scores(self, previewed: QuizResults) -> None:

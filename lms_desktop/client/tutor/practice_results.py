@@ -4,6 +4,7 @@ A result is a local autosave until its round ends. Results are then sent in batc
 when each question was answered nor which ones were tried again.
 """
 
+import asyncio
 import secrets
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -26,6 +27,10 @@ from lms_desktop.school.records import list_records
 from lms_desktop.wire import Number, Record, encode
 
 _PREFIX = "practice/"
+
+
+class _ResultSendingLock(asyncio.Lock):
+    """Held while practice results are sent, so that two pages do not both send the same results."""
 
 
 class _UnsentResults(Record):
@@ -110,7 +115,7 @@ async def send_results(session: Session) -> None:
     if not keeps_results(session):
         return
     await session.wait_for_keys()
-    async with session.practice_lock:
+    async with session.feature_state(_ResultSendingLock):
         courses: defaultdict[int, dict[str, _UnsentResults]] = defaultdict(dict)
         for name, unsent in (await session.local_autosaves.load_all(_PREFIX, _UnsentResults)).items():
             courses[unsent.course][name] = unsent

@@ -27,7 +27,7 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, returned_files
 from lms_desktop.client.grading.grade_autosaves import save_grade_form
 from lms_desktop.client.grading.grade_csv import ImportState
-from lms_desktop.client.grading.grade_drafts import resolve_grade_conflict, save_grade_draft
+from lms_desktop.client.grading.grade_drafts import GradeLocks, resolve_grade_conflict, save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grade_revisions import find_grade_conflict
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
@@ -611,7 +611,7 @@ def test_edit_made_while_a_save_is_queued_stays_as_local_draft(graders: GradingF
     async def run() -> None:
         staff, assignment = graders.staff, graders.assignment
         row = (await graders.rows())["nul"]
-        async with staff.grade_locks[assignment, row.student]:
+        async with staff.feature_state(GradeLocks)[assignment, row.student]:
             save_task = asyncio.create_task(
                 save_grade_draft(staff, assignment=assignment, row=row, points=1, feedback="")
             )

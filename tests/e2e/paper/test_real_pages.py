@@ -15,7 +15,7 @@ from lms_desktop.client.grading import quiz_scoring
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release
 from lms_desktop.client.grading.grading_list import GradingRow
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quiz_scoring import QuizScorer, SharedScoringState
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.client.paper import arranging
 from lms_desktop.client.paper.importing import import_scans
@@ -59,7 +59,7 @@ class PrintedQuiz(PaperRoom):
 
     async def score(self) -> dict[int, set[str]]:
         """Score as a newly started app, and return the option IDs that each student chose."""
-        self.teacher.score_checks.clear()
+        self.teacher.feature_state(SharedScoringState).checks.clear()
         scorer = QuizScorer(self.teacher, self.assignment)
         await scorer.finish()
         return {

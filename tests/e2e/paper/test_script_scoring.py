@@ -19,7 +19,7 @@ from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grade_release import preview_release, release_grades
 from lms_desktop.client.grading.grading_list import GradingRow, load_grading_list
-from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.grading.quiz_scoring import QuizScorer, SharedScoringState
 from lms_desktop.client.grading.response_sources import UnscoredReason
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
@@ -86,7 +86,7 @@ class PaperQuiz:
 
     def restart(self) -> None:
         """Forget what the app has compared."""
-        self.staff.score_checks.clear()
+        self.staff.feature_state(SharedScoringState).checks.clear()
         self.scorer = QuizScorer(self.staff, self.quiz.assignment)
 
 
