@@ -2,4 +2,12 @@
 
 Every hash, signature and ciphertext is domain-separated with a tag `b"LMS/v1/<name>\\0"`, so bytes produced
 for one purpose are never valid for another.
+
+- `primitives`: signatures, encryption and hashes. Start here, then read `signed.SignedRecord`.
+- `envelope`, `genesis`: signed commands, the log's hash chain and its first entry.
+- `item_encryption`: encrypts private content once, and wraps (encrypts) its key for each reader.
+- `keyring`, `devices`: keys that a passphrase, a code or a paired device unlocks.
+- `receipts`, `grade_reports`: signed evidence of submissions and grades.
+
+`docs/security.md` describes the threat model.
 """

@@ -19,13 +19,20 @@ class Timeouts:
     reader_commit_delay_s: float = 0.01
     """How long a query on a busy node waits to share the next batch's fsync."""
     voter_leader_timeout_ms: int = 5_000
-    """A voter that hears no leader for this long replicates from peers: it may have been demoted unawares."""
+    """How long a voter waits to hear from a leader before it pulls entries from its peers instead.
+
+    The voter may have been demoted without being told, in which case no leader will contact it.
+    """
     peer_ban_s: float = 60.0
     """How long a peer that exceeded its rate limit is banned."""
     transfer_silence_s: float = 15.0
-    """A long message that has started to arrive is given up after this long without another part."""
+    """A long message that has started to arrive is abandoned if no further part arrives for this long."""
     transfer_min_bytes_per_s: int = 500
-    """It is also given up once it is that many seconds behind this rate, a 64th of the slowest link's."""
+    """The minimum transfer rate of a long message.
+
+    A transfer is abandoned when it falls `transfer_silence_s` seconds behind this rate. The default is 1/64
+    of the speed of the slowest supported link, 256 kbit/s.
+    """
 
     # Learner replication
     replication_poll_ms: int = 1_500
@@ -33,7 +40,10 @@ class Timeouts:
     replication_request_timeout_s: float = 3.0
     """How long a learner waits for its upstream peer to start replying."""
     replication_relay_timeout_s: float = 30.0
-    """How long a whole reply may take from a peer that is not a storage node, and might be stalling."""
+    """The time limit for a whole reply from an upstream peer that is not a storage node.
+
+    Such a peer is less trusted, and could stall replication by replying very slowly.
+    """
     replication_stale_after_s: float = 3.0
     """With no new commit announcement for this long, a learner stops serving and changes upstream."""
     replication_segment_timeout_s: float = 30.0
@@ -55,11 +65,11 @@ class Timeouts:
     transfer_request_timeout_s: float = 3.0
     """How long a peer has to start sending part of a segment, snapshot or blob."""
     transfer_slow_after_s: float = 1.0
-    """A response that takes longer can mark its peer as slow, if others are much faster."""
+    """A peer counts as slow if a response takes longer than this and another peer is much faster."""
     transfer_rival_after_s: float = 5.0
     """How long a manifest, or part of a segment or snapshot, may take before other peers are tried too."""
     transfer_outage_s: float = 60.0
-    """How long a segment or snapshot download waits for a source that was supplying it to return."""
+    """How long a segment or snapshot download waits for its source to come back after an interruption."""
     segment_peer_backoff_s: float = 10.0
     """How long to avoid a peer after a failed segment request."""
     segment_stall_timeout_s: float = 10.0
@@ -87,7 +97,7 @@ class Timeouts:
     snapshot_delay_s: float = 1.0
     """Delay before a snapshot is written, so that a burst of entries causes only one."""
     large_snapshot_bytes: int = 200_000_000
-    """A larger snapshot raises an alarm, whose message states this size."""
+    """A snapshot larger than this raises an alarm. The alarm's message also states this size."""
     snapshot_wait_s: float = 10.0
     """How long a guest waits for a majority of voters to sign a snapshot before it replays the log."""
 
@@ -95,17 +105,20 @@ class Timeouts:
     proposal_retry_s: float = 2.0
     """Initial delay before a command without an outcome is proposed again. It doubles on each retry."""
     proposal_retry_max_s: float = 30.0
-    """Upper bound of that delay."""
+    """The longest delay between two proposals of a command. It caps the doubling of `proposal_retry_s`."""
     extra_attestation_wait_s: float = 5.0
-    """How long a submission waits for one storage attestation more than it needs."""
+    """How long a submission waits for one storage node more than required to confirm storing its files."""
     first_copy_silence_s: float = 2.0
-    """How long the other storage nodes are held back until the one chosen for a blob first answers."""
+    """How long the storage node that is chosen to receive a blob first has to answer.
+
+    If it stays silent, the other storage nodes are asked to store the blob too.
+    """
     handoff_interval_s: float = 1.0
     """Interval between rounds of hinted handoff."""
     handoff_delay_s: float = 30.0
     """How long the cluster must have had a leader before a node proposes commands it holds for others."""
     handoff_retention_ms: int = 14 * 86_400_000
-    """Age at which a held command without an outcome expires."""
+    """The age at which a command that is held for another machine, and still cannot commit, expires."""
     handoff_expiry_delay_s: float = 600.0
     """How long the cluster must have had a leader before expired commands are deleted."""
     publish_stagger_s: float = 10.0
@@ -115,9 +128,12 @@ class Timeouts:
     pairing_timeout_s: float = 6.0
     """How long pairing waits for the gateway's node to answer, and for a grant to commit."""
     content_purge_interval_s: float = 5.0
-    """The least time between purges of content that arrived after its person's erasure. It then doubles."""
+    """The initial interval between automatic purges of content, such as an erased person's delayed work.
+
+    The interval doubles while more such content keeps arriving.
+    """
     grant_purge_interval_s: float = 900.0
-    """The minimum interval between a leader's purges of ended grants."""
+    """The minimum interval between a leader's purges of expired and revoked device grants."""
 
     # Backup and recovery
     backup_sync_interval_ms: int = 60_000
@@ -127,21 +143,25 @@ class Timeouts:
     boot_check_learner_interval_s: float = 30.0
     """Interval at which a learner checks that its boot is still confirmed."""
     boot_check_quorum_timeout_s: float = 30.0
-    """After this long unconfirmed, a minority's report of a later boot is enough to renew."""
+    """How long a node waits for a majority of voters to confirm that its disk was not rolled back.
+
+    After this time, a minority's report of a later boot is enough to make the node restart in a new
+    incarnation.
+    """
     boot_save_interval_s: float = 1.0
     """Interval at which the known boots of peers are saved."""
     epoch_notice_interval_s: float = 5.0
     """Interval at which a leader notifies the nodes of an earlier epoch of a cluster restart."""
     epoch_notice_poll_s: float = 1.0
-    """Interval at which any other node checks whether it has become that leader."""
+    """Interval at which a node checks whether it has become the leader, and so must send epoch notices."""
     rollback_leader_wait_s: float = 0.75
     """How long a starting voter waits for a leader before it asks peers whether its disk was rolled back."""
     rollback_check_timeout_s: float = 5.0
-    """How long it keeps asking."""
+    """How long a starting voter keeps asking its peers whether its disk was rolled back."""
     rebuild_request_timeout_s: float = 1.0
     """Timeout of one request to a voter to confirm that it stays available during a rebuild."""
     rebuild_quorum_timeout_s: float = 5.0
-    """A rebuild is refused unless enough voters confirm in this time."""
+    """A rebuild of the ledger is refused unless enough voters confirm their availability in this time."""
 
     # Tutor
     relay_request_timeout_s: float = 4.0

@@ -1,1 +1,7 @@
-"""The audit log and erasure."""
+"""The audit log and data protection.
+
+- `audit`: the log of who did what, and `Purge`, the command that permanently erases content. Start here.
+- `rejections`: records rejected commands, so that their authors are told on every computer.
+- `personal_data`: finds everything that is stored about one student, for an export.
+- `retention`: how long the school keeps the data of students who have left.
+"""

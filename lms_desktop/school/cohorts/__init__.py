@@ -1,1 +1,5 @@
-"""School-wide classes."""
+"""Cohorts: school-wide classes, whose students are enrolled in courses together.
+
+Start with `cohorts.CohortSave`, which sets a cohort's members, and `cohorts.CohortLink`, which enrols them in
+a course.
+"""

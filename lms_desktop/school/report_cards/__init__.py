@@ -1,1 +1,9 @@
-"""Tutor groups, the term grades that courses issue to them, and the report cards that they sign."""
+"""Report cards, which combine a student's term grades from all their courses.
+
+Read the modules in the order of the work:
+
+- `tutor_groups`: each class has a tutor group (a homeroom), the course whose instructors make its cards. It
+  is unrelated to the tutor that answers questions.
+- `term_reports`: each course issues a `TermReport` about each student to their tutor group.
+- `cards`: the tutor group signs a `ReportCard`, and publishes its hash as a `CardSeal` for verification.
+"""
