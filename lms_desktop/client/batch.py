@@ -120,7 +120,10 @@ def require_committed(sent: WriteResult) -> int:
 
 
 async def wait_until_settled(session: Session, item: OutboxItem) -> OutboxItem:
-    """Return an item's state once it has an outcome, after `SETTLE_TIMEOUT_S`, or if there is no quorum."""
+    """Wait until an outbox item is accepted or rejected, and return its latest state.
+
+    It gives up after `SETTLE_TIMEOUT_S`, and does not wait at all if there is no quorum.
+    """
     if item.state.is_settled or not (await session.status()).quorum:
         return item
     return await session.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=SETTLE_TIMEOUT_S)

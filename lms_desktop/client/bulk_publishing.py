@@ -183,7 +183,7 @@ async def post_items(
 
 
 async def overdue_edits(session: Session, plan: Plan, items: Sequence[PlanItem]) -> list[Edit]:
-    """Return what publishing the overdue assignments and quizzes among `items` does to the gradebook."""
+    """Return the gradebook edits that preview publishing those of `items` that are already overdue."""
     course = plan.course.course
     now = await session.now_ms()
     scheme = await load_scheme(session, course)

@@ -39,7 +39,7 @@ class CalendarEntry:
 
     @property
     def note(self) -> str:
-        """Says that the date is an extension, without naming anyone. Otherwise empty."""
+        """A label that says that this date is an extension, without naming any student, or else ""."""
         if count := len(self.students):
             return ngettext("Extension for {n} student", "Extension for {n} students", count).format(n=count)
         return _("Extended for you") if self.due != self.row.content.due else ""
@@ -48,7 +48,8 @@ class CalendarEntry:
 async def load_calendar(session: Session) -> list[CalendarEntry]:
     """Return the due dates in the active courses that the user takes or teaches, in order of time.
 
-    A student's omit the work that they are exempt from. Staff get a further entry for each extended date.
+    A student's entries omit the work that they are exempt from. Staff get a further entry for each extended
+    date.
     """
     user_id = session.person.number
     accommodations = await load_accommodations(session)

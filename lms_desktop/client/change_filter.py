@@ -28,7 +28,10 @@ class ChangeFilter:
         return rows
 
     def select(self, event: Changed, open_course: int | None = None) -> ChangeSet:
-        """Return the event's relevant scopes. `open_course` is on screen, even if the user is no member."""
+        """Return the changes in an event that can affect the user.
+
+        Changes in `open_course`, the course on screen, are kept even if the user is not a member of it.
+        """
         if event.flags & Changes.COURSES:
             self._courses = None
             self._version += 1

@@ -57,7 +57,7 @@ class EditConflictError(ClientError):
 
 
 class InvalidInputError(ClientError):
-    """A form field is invalid. `location` is shown, so it names the field as the user knows it."""
+    """A form field is invalid. `location` is shown to the user, so it should be the field's label."""
 
 
 class SchoolOfflineError(InvalidInputError):
@@ -87,7 +87,7 @@ class UnpublishedError(ClientError):
 
 
 class FeatureUnavailableError(ClientError):
-    """A change uses an addition that the school's rules version does not have yet."""
+    """A change needs a newer rules version, which the school gets once all its computers are updated."""
 
     def __init__(self) -> None:
         super().__init__(_("This option is not available yet. Ask an administrator to update all computers."))
@@ -147,7 +147,9 @@ class ContentErasedError(OutdatedKeyError):
 
 
 class UntrustedKeyError(ClientError):
-    """A gateway supplied an encryption key that the device's pins do not vouch for."""
+    """A gateway supplied an encryption key that is not backed by the keys pinned for this device at
+    school.
+    """
 
     def __init__(self) -> None:
         super().__init__(

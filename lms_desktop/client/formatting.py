@@ -32,7 +32,10 @@ def now_ms() -> int:
 
 @contextlib.contextmanager
 def absolute_dates() -> Iterator[None]:
-    """Word text for reading on another day: with dates instead of "today", and without the time left."""
+    """Within this context, format times with dates instead of "today", and leave out the time remaining.
+
+    Use it for text that is stored and may be read on another day.
+    """
     token = _is_for_later.set(True)
     try:
         yield
@@ -90,7 +93,10 @@ def format_deadline(ms: int, zone: str) -> str:
 
 
 def _is_local_time(ms: int, zone: str) -> bool:
-    """Return whether this computer shows the same time as `zone`, and shows it only once that night."""
+    """Return whether a time can be shown without naming `zone`.
+
+    It can if this computer has the same UTC offset, and the hour is not repeated when daylight saving ends.
+    """
     moment = to_local(ms, zone)
     if moment.replace(fold=0).utcoffset() != moment.replace(fold=1).utcoffset():
         return False

@@ -217,7 +217,10 @@ def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:
 
 
 def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) -> list[InboxItem]:
-    """Replace each course's items with one if there are many. `title` gives its template for a count."""
+    """Replace a course's notifications with one summary if it has more than `MAX_UNGROUPED`.
+
+    `title` returns the summary's template for a count.
+    """
     courses: dict[int, list[InboxItem]] = {}
     for item in _sort_items(items):
         courses.setdefault(item.course, []).append(item)
@@ -228,7 +231,7 @@ def _group_by_course(items: Sequence[InboxItem], title: Callable[[int], str]) ->
 
 
 def _grade_items(overview: StudentOverview, scripts: Sequence[UnreadScriptRow]) -> list[InboxItem]:
-    """Return an item per assignment with a new script or, failing that, a new grade."""
+    """Return a notification for each assignment with a newly returned paper test, or else an unread grade."""
     returned = {
         row.assignment: InboxItem(
             InboxKind.FEEDBACK,
@@ -630,7 +633,10 @@ async def _edit_conflict_items(session: Session) -> list[InboxItem]:
 
 
 async def _grade_conflict_items(session: Session) -> list[InboxItem]:
-    """Tell a grader whose grade was not applied until they resolve it, and their colleague for a week."""
+    """Return notifications about grades that two graders edited at the same time.
+
+    The grader whose edit lost is notified until they resolve the conflict, and the other grader for a week.
+    """
     person = session.person.number
     kind = InboxKind.GRADE_CONFLICT
     since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS

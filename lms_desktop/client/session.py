@@ -400,9 +400,7 @@ class Session:
     # Writes
 
     def supports(self, value: object) -> bool:
-        """Return whether the school's rules version allows a record type, or every field that a value
-        uses.
-        """
+        """Return whether the school's rules version allows a record type, or all that a value contains."""
         return required_version(value) <= self.rules_version
 
     async def require_supported(self, value: object) -> None:

@@ -144,9 +144,7 @@ class SelectionStore:
         self._lock = asyncio.Lock()
 
     async def load_all(self) -> dict[int, StoredSelection]:
-        """Return the unsubmitted selections by assignment, and delete those whose upload is no longer
-        queued.
-        """
+        """Return the unsubmitted selections by assignment, and delete any whose upload has been sent."""
         try:
             prefix = f"{await self._owner()}selection/"
         except SignInError:  # this browser has never been paired

@@ -120,7 +120,8 @@ async def erase(
         reason: Recorded in the audit log.
         person: Set when erasing all of a person's data. Their instructors' clients then also erase the
             reasons for their extensions and exemptions, even if there are no entries.
-        departure: If not 0, nodes reject it if `person` has returned since this deactivation.
+        departure: The log entry that deactivated `person`, or 0. If it is given, nodes reject the erasure
+            when the person has been reactivated since.
         on_progress: Called with the number of entries sent so far.
 
     Returns:

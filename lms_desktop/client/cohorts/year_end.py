@@ -10,7 +10,7 @@ from lms_desktop.school.machines.lifecycle import get_school
 
 
 async def end_year(session: Session, *, courses: Collection[int] = (), awaits_roster: bool = True) -> None:
-    """Send `YearEnd` and wait until it has committed.
+    """End the school year by archiving `courses`, and wait until the command has committed.
 
     Raises:
         CommandRejectedError: The user is not an administrator.

@@ -43,10 +43,10 @@ class Audience:
         return frozenset(row.person for row in self.students if not self._terms(row.person)[0])
 
     def changes(self, selection: Collection[int] | None, former: Collection[int] = ()) -> dict[int, bool]:
-        """Return the new exemption of each student for whom `selection` changes it.
+        """Return whose exemption must change to assign the work to `selection`, as {student: is exempt}.
 
-        None selects everyone, except students who were exempted individually. Of former students, only those
-        in `former` change.
+        A `selection` of None means everyone, except students who were exempted individually. Former students
+        are changed only if they are in `former`.
         """
         changes = {}
         for student in (*(row.person for row in self.students), *former):
@@ -83,7 +83,9 @@ async def load_audience(session: Session, course: int, assignment: int, *, selec
 
 
 async def save_selection(session: Session, audience: Audience, selection: Collection[int] | None) -> None:
-    """Write the overrides that are still needed for `selection`. The caller sets `selected_only`.
+    """Assign work to `selection` by saving the overrides (per-student exemptions) that are missing.
+
+    The caller must also set `selected_only` on the assignment.
 
     Raises:
         InvalidInputError: An override was rejected, or lost to a colleague's.
@@ -114,7 +116,11 @@ async def save_selection(session: Session, audience: Audience, selection: Collec
 async def _left_before_publication(
     session: Session, audience: Audience, students: Collection[int]
 ) -> set[int]:
-    """If they return, they are like newcomers. Other former students keep the totals that they left with."""
+    """Return those of `students` who left the course before the work was published.
+
+    If they return, they are treated like new students. Other former students keep their exemptions, so that
+    the totals with which they left do not change.
+    """
     former = set(students) - {row.person for row in audience.students}
     statuses = (
         await session.query(list_gradebook_statuses, tuple(former), (audience.assignment,), (), True)

@@ -176,7 +176,10 @@ async def preview_copy(
 
 @dataclass(frozen=True, slots=True)
 class _NewDates:
-    """Decides the dates and visibility of each copy. Times are Unix ms, and the maps are by current ID."""
+    """Decides when each item of a course copy is due, and whether it is published, scheduled or a draft.
+
+    Times are Unix ms. `published` and `places` are keyed by the current IDs of the original items.
+    """
 
     days: int
     zone: str
@@ -190,7 +193,10 @@ class _NewDates:
     def copy_assignments(
         self, rows: Sequence[AssignmentRow], drafts: Sequence[Draft[Content]]
     ) -> tuple[CopiedAssignment, ...]:
-        """Quizzes are left out. They are copied as records, with the question bank."""
+        """Return copies of the published and draft assignments, with their dates shifted.
+
+        Quizzes are left out, because they are copied as records together with the question bank.
+        """
         copies = [
             self._shift(self._copy_published(row.content, row.assignment), row.assignment, row.stable_id)
             for row in rows
@@ -245,7 +251,7 @@ class _NewDates:
         )
 
     def _reschedule(self, time: int | None) -> int | None:
-        """Return the same point in the copy, unless that has passed."""
+        """Shift a publication time to the copy's dates. Return None if there is none, or it has passed."""
         if time is None:
             return None
         shifted = self._shift_time(time)
@@ -299,7 +305,10 @@ def _publication_times(
     materials: Sequence[MaterialRow],
     assignments: Sequence[AssignmentRow],
 ) -> dict[int, int]:
-    """Return Unix ms by record. A section counts as published no later than its contents."""
+    """Return when each section, material and assignment was published (Unix ms), by its ID.
+
+    A section counts as published no later than its first published item.
+    """
     times = {row.section: row.published for row in sections}
     times |= {row.material: row.published for row in materials}
     times |= {row.assignment: row.published for row in assignments}
@@ -315,7 +324,11 @@ def _publication_times(
 async def load_course_records(
     session: Session, course: int, assignments: Sequence[AssignmentRow]
 ) -> list[LoadedRecord[RecordContent]]:
-    """Return the records to copy. A quiz is copied as its draft, which takes over its category and edits."""
+    """Return the records, such as rubrics and quiz drafts, that a copy of the course needs.
+
+    A published quiz is copied as its draft record. That record is given the quiz's grading category and the
+    edits that were made after publication.
+    """
     published = {row.assignment: row for row in assignments}
     stable_ids = {row.assignment: row.stable_id for row in assignments}
     stable_ids |= {row.draft: row.stable_id for row in await session.query(school_drafts.list_drafts, course)}
@@ -447,7 +460,10 @@ class _CourseCopy:
             await commit(self._session, await move(self._session, course=self._course, items=missing))
 
     async def _without_copied_announcements(self, items: Sequence[ItemCopy]) -> list[ItemCopy]:
-        """Announcements have no plan ID, so those of an interrupted run are recognised by their content."""
+        """Return `items` without the announcements that an interrupted run has already copied.
+
+        Announcements have no plan ID, so they are recognised by their content.
+        """
         drafts = await list_drafts(self._session, course=self._course)
         published = await list_announcements(self._session, self._course)
         present = [draft.content for draft in drafts] + [row.content for row in published]
@@ -473,7 +489,10 @@ class _CourseCopy:
                 await self._copier.add_tutor_setting(self._plan.tutor[original], copy, offset)
 
     def _relink_solutions(self, item: ItemCopy) -> ItemCopy:
-        """Solutions remain solutions even if their assignment is not copied."""
+        """If an item holds an assignment's solutions, point it at the copy of that assignment.
+
+        The item stays marked as solutions even if its assignment was not copied.
+        """
         solved = get_solved_assignment(item.content)
         if solved is None:
             return item
@@ -483,7 +502,10 @@ class _CourseCopy:
     async def _with_default_lateness(
         self, record: LoadedRecord[RecordContent]
     ) -> LoadedRecord[RecordContent]:
-        """A copy has no grades yet, so it counts lateness like any new course."""
+        """If the record is a grading scheme, make it count late days as a new course would.
+
+        This is safe because the copied course has no grades yet. Other records are returned unchanged.
+        """
         if not isinstance(record.content, CourseScheme):
             return record
         default = await load_default_scheme(self._session, self._course)

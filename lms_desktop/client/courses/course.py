@@ -459,9 +459,10 @@ async def edit_assignment(
 
 
 def with_scale(old: Assignment, new: Assignment, *, rescale: bool) -> Assignment:
-    """Return `new` such that grades keep their percentages if `rescale` is set, or else their points.
+    """Return the edited assignment `new` with the scale by which its stored grades are multiplied.
 
-    Complete work always stays complete.
+    If the maximum points change, existing grades keep their percentages when `rescale` is set, and otherwise
+    their points. Work that is graded as complete or incomplete is always rescaled, so that it stays complete.
     """
     rescale = rescale or new.grading is GradingType.COMPLETION
     return replace(new, scale=old.scale.rescaled(old.points, new.points) if rescale else old.scale)

@@ -88,7 +88,7 @@ class Draft(Generic[C]):
 
     @property
     def is_quiz(self) -> bool:
-        """Whether it belongs to a `QuizDraft`. See `client.quizzes.bank.quiz_drafts`."""
+        """Whether this draft publishes a quiz. See `client.quizzes.bank.quiz_drafts`."""
         return self.payload.quiz is not None
 
     @property
@@ -203,7 +203,7 @@ async def publish(
 
 
 async def decrypt_files(session: Session, draft: Draft[Content]) -> None:
-    """Store a draft's files, if it has any, as the plaintext blob that its content names."""
+    """Decrypt a draft's attachments, if any, and store the plaintext blob that students will download."""
     if draft.files is not None:
         key = draft.payload.file_key(draft.row.course)
         await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
@@ -342,7 +342,7 @@ async def copy_as_draft(
 
 
 def new_payload(content: Content) -> DraftContent:
-    """Return a payload with a new nonce and file key, to which `encrypt_draft` adds the content."""
+    """Return an empty `DraftContent` with a new nonce and file key. `encrypt_draft` fills in the content."""
     kind = _PUBLISH_COMMANDS[type(content)].KIND
     return DraftContent(kind, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES))
 
@@ -399,7 +399,7 @@ async def publish_overdue(session: Session, *, course: int) -> None:
     if min(scheduled.values()) < cutoff:
         for draft in await list_drafts(session, course=course):
             if scheduled.get(draft.number, cutoff) < cutoff:
-                # already published, or no files
+                # The draft may have been published meanwhile, or its files may be unavailable.
                 with suppress(CommandRejectedError, NodeRequestError, CannotDecryptError):
                     await publish(session, course=course, content=draft.content, draft=draft)
 
@@ -443,7 +443,10 @@ async def _send_draft(
 
 
 async def _require_no_activity(session: Session, envelope: Envelope) -> None:
-    """Refuse at once what the rule would reject, which would also leave a notice in the inbox."""
+    """Raise `CommandRejectedError` if the command would unpublish an item that students have used.
+
+    The cluster would reject it too, but that would also leave a rejection notice in the user's inbox.
+    """
     code = await session.link.call(ValidateCommand(envelope.raw))
     if code == Outcome.HAS_STUDENT_ACTIVITY:
         raise CommandRejectedError(code, outcome_message(code))

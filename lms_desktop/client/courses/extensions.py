@@ -117,7 +117,9 @@ async def close_assignment(session: Session, *, assignment: int, closed: bool = 
 
 
 async def accept_held_submission(session: Session, status: SubmissionStatusRow) -> WriteResult:
-    """Let the work count that a student's `status` has as ``held``.
+    """Accept a student's held submission, so that it counts.
+
+    A submission is held if it arrived after the closing date or was rejected.
 
     Raises:
         CommandRejectedError: It has been accepted already, or the student has submitted again.
@@ -157,7 +159,9 @@ async def send_overrides(
     *,
     selected_only: bool,
 ) -> BatchResult:
-    """Send one override per student, based on their pending or effective one.
+    """Change students' overrides: their extension, exemption or request to resubmit for an assignment.
+
+    Each change is applied to the override that is waiting in the outbox, or else to the one in effect.
 
     Students whose override was concurrently changed by someone else are reported as rejected.
 

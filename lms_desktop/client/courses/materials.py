@@ -37,7 +37,10 @@ from lms_desktop.trust.receipts import MAX_FILES
 
 @dataclass(frozen=True, slots=True)
 class NewMaterial:
-    """A file or folder to be published as one material. Its `plan_id` shows whether that has happened."""
+    """A file or folder to be published as one material.
+
+    Its `plan_id` is chosen in advance, so that a retry can check whether the course already has it.
+    """
 
     title: str
     files: tuple[CheckedFile, ...]

@@ -1,4 +1,7 @@
-"""Positions in a course's plan: where a new item goes, and moves."""
+"""Positions in a course's plan, the ordered list of its headings, materials and assignments.
+
+Each item has a plan ID, which stays the same when the item is published or copied to another course.
+"""
 
 import secrets
 from collections.abc import Sequence
@@ -49,9 +52,10 @@ async def reserve(session: Session, course: int, place: Placement | None) -> int
 
 
 async def match_placement(session: Session, place: Placement, *, source: int, target: int) -> Placement:
-    """Translate a placement to a parallel course: into the section with the same title, or else plan ID.
+    """Return where an item of the course `source` should go when it is copied to `target`.
 
-    The item precedes the next one that both courses have, so the order of posting does not matter.
+    It goes into the section with the same title, or else the section with the same plan ID. It is placed
+    before the next item that both courses have, so the order in which items are copied does not matter.
     """
     present = {row.plan_id for row in await session.query(list_plan_entries, target)}
     entries = iter(await session.query(list_plan_entries, source))

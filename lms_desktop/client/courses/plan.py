@@ -1,4 +1,7 @@
-"""Loads a course's plan with the user's drafts or progress."""
+"""Loads a course's plan: the ordered list of its headings, materials, assignments and quizzes.
+
+Instructors also get the drafts, and a student gets their own progress.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -37,14 +40,15 @@ AnyDraft = Draft[Any] | LoadedRecord[QuizDraft]
 
 
 class PlanItem(NamedTuple):
-    """An item of a plan.
+    """One heading, material, assignment or quiz in a course's plan, either published or a draft.
 
     Attributes:
         section: The plan ID of the section that holds it, its own for a section, or `NO_SECTION`.
         draft: None if it is published, or the user cannot read it.
         status: A student's own status in an assignment or quiz.
         is_erased: It is a draft whose content an administrator has erased. It can only be deleted.
-        quiz_draft: Of an unpublished quiz. It is also the `draft`, unless the quiz has a plan draft.
+        quiz_draft: The editable record of an unpublished quiz. It is also the `draft`, unless the quiz has a
+            `Draft` because it was scheduled or unpublished.
     """
 
     row: PlanItemRow
@@ -86,7 +90,7 @@ class PlanItem(NamedTuple):
 
     @property
     def availability(self) -> Availability:
-        """When the student, or for staff anyone without an extension, may submit."""
+        """When work may be submitted. A student gets their own dates, and staff the class's."""
         if self.status is not None:
             return self.status.availability
         summary = self.summary
@@ -110,7 +114,7 @@ class PlanItem(NamedTuple):
 
     @property
     def needs_selection(self) -> bool:
-        """Whether it is for selected students but has no selection yet, as in every copy."""
+        """Whether the item is only for selected students, but none are selected yet, as after copying it."""
         if self.quiz_draft is not None:
             return self.summary.selected_only and not self.quiz_draft.content.students
         return self.summary.selected_only and not self.row.has_overrides
@@ -124,7 +128,7 @@ class PlanItem(NamedTuple):
 
     @property
     def counts_for_progress(self) -> bool:
-        """False for headings, and for undone work that the student need not do."""
+        """Whether the item counts in the student's progress. Headings and undone optional work do not."""
         if self.status is None:
             return not self.is_heading
         is_optional = self.status.exempt or self.status.is_waived or not self.status.expects_work
@@ -149,7 +153,7 @@ class Plan:
 
     @cached_property
     def contents(self) -> dict[int, list[PlanItem]]:
-        """The items in `NO_SECTION` and in each section, in order."""
+        """Each section's items in order, by the section's plan ID. Items outside any are in `NO_SECTION`."""
         contents: dict[int, list[PlanItem]] = {NO_SECTION: []}
         for item in self.items:
             if item.row.is_section:
@@ -300,7 +304,7 @@ async def _load_with_drafts(session: Session, course: CourseRow) -> Plan:
 async def _load_unpublished_quizzes(
     session: Session, course: int, rows: Sequence[PlanItemRow]
 ) -> dict[int, LoadedRecord[QuizDraft]]:
-    """Return them by plan ID."""
+    """Return the draft records of the quizzes that are not published, by plan ID."""
     records = {row.record for row in rows if row.record}
     quizzes = await load_records(session, QuizDraft, course=course, skip_locked=True)
     return {quiz.row.slot: quiz for quiz in quizzes if quiz.content.published_as not in records}
@@ -309,7 +313,10 @@ async def _load_unpublished_quizzes(
 async def _find_erased_drafts(
     session: Session, course: int, rows: Sequence[PlanItemRow], readable: Mapping[int, Draft[Any]]
 ) -> set[int]:
-    """Return the drafts that count as erased if they cannot be shown. A quiz's needs its `QuizDraft`."""
+    """Return the IDs of the drafts to label as erased if their content cannot be shown.
+
+    All quiz drafts are included, because one cannot be shown once its `QuizDraft` record is gone.
+    """
     erased = {draft.number for draft in readable.values() if draft.is_quiz}
     if any(row.record and row.summary is None and row.record not in readable for row in rows):
         stored = await session.query(list_drafts, course)
@@ -325,7 +332,7 @@ def _staff_item(
     *,
     is_erased: bool,
 ) -> PlanItem | None:
-    """Return what instructors see of an entry, or None if it only holds a place."""
+    """Return a plan entry as instructors see it, or None if it only reserves a position for a new item."""
     if row.summary is not None:
         return PlanItem(row, row.summary, section)
     if draft and not draft.is_quiz:

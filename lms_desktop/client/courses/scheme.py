@@ -35,7 +35,11 @@ async def store_scheme(session: Session, course: int, scheme: GradingScheme, rep
 
 
 async def save_item_rule(session: Session, course: int, rule: GradeItemRule) -> None:
-    """Set how one item counts. Raises `InvalidInputError` if its category no longer exists."""
+    """Save an item's rule in the grading scheme: its category, its term and whether it is extra credit.
+
+    Raises:
+        InvalidInputError: The category no longer exists.
+    """
     replaces, scheme = await load_latest_scheme(session, course)
     if (rule.category or 0) >= len(scheme.categories):
         raise category_changed_error()
@@ -44,7 +48,11 @@ async def save_item_rule(session: Session, course: int, rule: GradeItemRule) -> 
 
 
 def rebase_scheme(base: GradingScheme, edited: GradingScheme, current: GradingScheme) -> GradingScheme:
-    """Like `merge_schemes`, but raises `InvalidInputError`."""
+    """Apply the changes between `base` and `edited` to the `current` grading scheme (a three-way merge).
+
+    Raises:
+        InvalidInputError: The changes need a category that has been renamed or removed.
+    """
     try:
         return merge_schemes(base, edited, current)
     except MissingCategoryError as error:

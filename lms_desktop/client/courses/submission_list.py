@@ -44,7 +44,7 @@ class SubmissionState(StrEnum):
 
 
 def _paper_state(status: SubmissionStatusRow) -> SubmissionState:
-    """Staff may grade work on paper without scanning it."""
+    """Return a student's state for work on paper. They can have a grade without any scanned pages."""
     if status.has_script_change:
         return SubmissionState.SCRIPT_CHANGED
     if status.script_state is ScriptState.ABSENT:
@@ -72,7 +72,7 @@ class SubmissionList:
     exemptions: dict[int, str]
     now_ms: int
     excused: dict[tuple[int, int], GrantedTime] = field(default_factory=dict)
-    """The granted time by (assignment, student) when it was loaded, if the late policy excuses it."""
+    """Extra quiz time by (assignment, student). Empty unless the course's late policy excuses that time."""
 
     def state(self, status: SubmissionStatusRow) -> SubmissionState:
         """Classify a student's submission as of `now_ms`."""

@@ -68,7 +68,9 @@ class Coursework:
 
     @property
     def stable_id(self) -> int:
-        """The ID under which its rubric, tests and category are stored."""
+        """The ID under which the item's rubric, tests and category are stored. It survives edits of a
+        draft.
+        """
         return self.row.stable_id if self.row else self.draft.row.stable_id if self.draft else self.plan_id
 
     @property

@@ -67,13 +67,13 @@ class PostTarget:
     days: int = 0
 
     def offset(self, content: Assignment, zone: str) -> timedelta:
-        """Return how much later the dates of `content` are there, by the clocks in `zone`."""
+        """Return how far the dates of `content` move in the target course, in wall-clock time in `zone`."""
         if self.due is None or {self.due, content.due} & {0, NO_DUE_DATE}:
             return timedelta(days=self.days)
         return wall_clock_offset(content.due, self.due, zone)
 
     def with_dates(self, content: Assignment, zone: str) -> Assignment:
-        """Return `content` with its dates there."""
+        """Return `content` with the dates that it will have in the target course."""
         if self.due is None and not self.days:
             return content
         shifted = shift_dates(content, self.offset(content, zone), zone)
@@ -130,7 +130,7 @@ async def post_to_course(
 
 
 async def _all_text(session: Session, source: _Stored) -> str:
-    """Return the text in which to look for links. A quiz has them in any field of its questions too."""
+    """Return all the text of an item that can contain links, including a quiz's questions."""
     if source.work is None or not source.work.is_quiz:
         return source.content.text
     questions = (await load_questions(session, source.work)).items
@@ -296,7 +296,7 @@ def _different_draft_error() -> InvalidInputError:
 
 
 def _undated(item: _Stored) -> object:
-    """Return what a colleague would lose if their draft were replaced."""
+    """Return an item's content without its dates, to check whether replacing a draft would lose edits."""
     if item.work is None:
         return item.content
     content = item.work.content
@@ -306,7 +306,10 @@ def _undated(item: _Stored) -> object:
 
 
 async def _add_details(session: Session, source: Coursework, copy: Coursework, offset: timedelta) -> str:
-    """Add the category, and the rubric, tests and tutor setting that the copy lacks. Return any note."""
+    """Give a copied assignment or quiz the original's category, rubric, tests and tutor setting.
+
+    Returns a note for the user if the target course lacks the category, or else "".
+    """
     if not source.is_quiz:
         copier = Copier(session, copy.course)
         for record in await load_copyable_records(session, course=source.course, assignment=source.stable_id):
@@ -341,14 +344,19 @@ async def _copy_rule(session: Session, source: Coursework, copy: Coursework, off
 
 
 async def _find_posted_term(session: Session, course: int, chosen: int, offset: timedelta) -> int | None:
-    """Return the term to choose for a copy, unless it is in a school year that the course does not have."""
+    """Return the ID of the term that `chosen` becomes after `offset`, or None if the course lacks
+    that term.
+    """
     term = shift_term(await load_terms(session), chosen, offset.days)
     book = (await GradebookLoader.open(session, course)).book
     return term if term in book.term_members else None
 
 
 async def _complete_category(session: Session, published: _Stored) -> None:
-    """Publishing a quiz gives it a new ID and then moves its category there, so that write can be missing."""
+    """Move a published quiz's grading category to its new ID, if an interrupted post did not.
+
+    Publishing gives a quiz a new ID, and its category is moved by a separate, later command.
+    """
     quiz = published.work
     if quiz is None or not quiz.is_quiz:
         return
@@ -389,7 +397,10 @@ async def _find(session: Session, course: int, number: int) -> _Stored | None:
 
 
 async def _find_copy(session: Session, source: _Stored, course: int) -> _Stored | None:
-    """An announcement has no plan ID, so its copy is a later announcement with the same content."""
+    """Return the copy of `source` that a course already has, or None.
+
+    Copies share a plan ID. An announcement has none, so its copy is a later one with the same content.
+    """
     if source.place is not None:
         return await _find(session, course, source.place.plan_id)
     later = (other for other in await _announcements(session, course) if other.timestamp >= source.timestamp)

@@ -19,7 +19,9 @@ from lms_desktop.wire import encode
 
 
 async def duplicate_questions(session: Session, quiz: Coursework, bank: ItemBank) -> QuizPlan:
-    """Return a plan for the quiz's own course, which uses the bank as it is now.
+    """Return the choice of questions for a duplicate of a quiz in the same course.
+
+    The result refers to the question bank as it is now, so the duplicate gets any later edits.
 
     If the bank no longer has a published quiz's questions, fall back to `copy_questions`.
     """
@@ -35,7 +37,9 @@ async def duplicate_questions(session: Session, quiz: Coursework, bank: ItemBank
 
 
 async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -> QuizPlan:
-    """Add the questions that `target` lacks, and return a plan that draws exactly as the quiz does.
+    """Add a quiz's questions to the bank `target`, and return a plan that draws them as the quiz does.
+
+    Questions that the bank already has are reused.
 
     A published quiz gives its corrected answer key, even if its questions have since left the bank.
 
@@ -66,7 +70,10 @@ async def copy_questions(session: Session, quiz: Coursework, target: ItemBank) -
 
 
 async def load_questions(session: Session, quiz: Coursework) -> QuizKey:
-    """Return the quiz with options in their author's order, as far as the bank still has it."""
+    """Return a quiz's questions and answer key.
+
+    Options are put back in their author's order for each question that is still unchanged in the bank.
+    """
     bank = ItemBank(session, quiz.course)
     if quiz.quiz_draft is not None:
         if not (plan := quiz.quiz_draft.content.plan).entries:

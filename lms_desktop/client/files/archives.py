@@ -170,7 +170,10 @@ class ZipSource:
 
 
 class PackedFile(NamedTuple):
-    """A file at `offset` in a larger one. `deflated_size` is its size there, or 0 if it is not compressed."""
+    """Locates a file inside a ZIP archive or blob.
+
+    `offset` is where its data starts. `deflated_size` is its compressed size, or 0 if it is not compressed.
+    """
 
     entry: FileEntry
     offset: int

@@ -33,7 +33,11 @@ _MAX_IN_FLIGHT = 4
 _PUT_TIMEOUT_S = 60.0
 _GET_TIMEOUT_S = 60.0
 _CHUNK_TIMEOUT_S = 3_600.0
-"""The node gives up on a silent peer by itself, and the polls for progress notice a silent node."""
+"""The timeout for fetching a chunk.
+
+It can be this long because the node itself gives up on a silent peer, and polling for progress detects a
+silent node.
+"""
 _PROGRESS_INTERVAL_S = 0.25
 
 

@@ -114,7 +114,11 @@ class ExistingFiles:
         return (*outer, *_options(folders, own))
 
     def _within_known_folder(self, path: str) -> str | None:
-        """Return the name for a path on disk that runs through a folder of the submission."""
+        """Return the name in the submission for a local path, if the path contains one of its folders.
+
+        For example, "home/mia/src/new.py" becomes "src/new.py" if the submission has "src". Otherwise return
+        None.
+        """
         best = None
         best_depth = 0
         for suffix in reversed(_suffixes(path)):
@@ -135,7 +139,7 @@ def _options(matches: Sequence[str], own: str) -> tuple[FileDestination, ...]:
 
 
 def _suffixes(path: str) -> list[str]:
-    """Return "a/b/c", "b/c" and "c"."""
+    """Return every trailing part of a path. For "a/b/c", these are "a/b/c", "b/c" and "c"."""
     parts = path.split("/")
     return ["/".join(parts[start:]) for start in range(len(parts))]
 

@@ -115,8 +115,10 @@ class _Walker:
             result.excluded[excluded:] = [Excluded(name, path, reason or result.excluded[excluded].reason)]
 
     def _is_searched(self, name: str) -> bool:
-        """Whether a required file's path continues from this folder. Its first part is not enough for the
-        generic folders inside a virtual environment, such as lib."""
+        """Return whether a folder must be searched because a required file's path leads through it.
+
+        For generic names in a virtual environment, such as lib, the parent folder must match too.
+        """
         parts = fold_name(name).split("/")[:-1]
         shortest = 2 if parts[-1] in ("lib", "bin", "scripts", "include") else 1
         prefixes = tuple("/".join(parts[start:]) + "/" for start in range(len(parts) - shortest + 1))
@@ -173,7 +175,7 @@ def _is_link(path: Path) -> bool:
 
 
 def _read_gitignore(path: Path) -> GitIgnoreSpec:
-    """Like Git, skip an unreadable file and invalid patterns."""
+    """Parse a .gitignore file. As in Git, an unreadable file and invalid patterns are ignored."""
     lines = []
     with contextlib.suppress(OSError):
         if path.is_file() and path.stat().st_size <= _GITIGNORE_BYTES:

@@ -41,7 +41,7 @@ def _read_uint_le(data: bytes, start: int, size: int) -> int:
 
 
 def _zip_is_complete(data: bytes) -> bool:
-    """The end record is whole and belongs to this archive, not to one stored inside it."""
+    """Return whether a ZIP file has a complete end record of its own, not just that of a nested archive."""
     end = data.rfind(b"PK\x05\x06", -65_557)
     if end < 0 or len(data) - end < 22:
         return False
@@ -50,7 +50,7 @@ def _zip_is_complete(data: bytes) -> bool:
 
 
 def _jpeg_is_complete(data: bytes) -> bool:
-    """An end marker follows the header segments, which may hold a thumbnail with its own."""
+    """Return whether a JPEG has an end marker after its headers. A thumbnail's marker does not count."""
     offset = 2
     while data[offset : offset + 1] == b"\xff" and data[offset + 1 : offset + 2] not in b"\xda\xff":
         offset += 2 + int.from_bytes(data[offset + 2 : offset + 4])
@@ -58,7 +58,7 @@ def _jpeg_is_complete(data: bytes) -> bool:
 
 
 def _mp4_is_complete(data: bytes) -> bool:
-    """No top-level box (ISO 14496-12) runs past the end, and the index is there."""
+    """Return whether an MP4 file has its index, and no truncated top-level box (ISO 14496-12)."""
     offset = 0
     indexed = False
     while (kind := data[offset + 4 : offset + 8]).isalnum():

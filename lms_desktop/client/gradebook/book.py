@@ -51,7 +51,9 @@ class GradeItem:
 
     @property
     def id(self) -> int:
-        """An assignment's stable ID, or the slot of the column's manual grades."""
+        """The column's ID: an assignment's stable ID, or the record slot of grades that are entered
+        by hand.
+        """
         return self.rule.item
 
     @property
@@ -73,7 +75,9 @@ class GradeItem:
         return deadlines.to_local(self.assignment.content.due, self.assignment.content.zone).date()
 
     def find_term(self, terms: Sequence[SchoolTerm]) -> SchoolTerm | None:
-        """Return the term that staff chose or, if they chose nothing, the one in which it is due."""
+        """Return the term in which the item counts: the one that staff chose, or else that of its due
+        date.
+        """
         if self.rule.term is not None:
             return next((term for term in terms if term.id == self.rule.term), None)
         day = self.due_day
@@ -180,12 +184,12 @@ class Gradebook:
 
     @property
     def items(self) -> tuple[GradeItem, ...]:
-        """The columns without the overrides, in the order of a total's contributions."""
+        """The assignment and manual columns, without the trailing columns that override totals."""
         return self.columns[: -len(self.terms) - 1]
 
     @property
     def overrides(self) -> tuple[GradeItem, ...]:
-        """The columns that follow `items`."""
+        """The last columns, in which staff can override each term's total and the final total."""
         return self.columns[-len(self.terms) - 1 :]
 
     @property

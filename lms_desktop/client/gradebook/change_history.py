@@ -78,7 +78,10 @@ class PastChange(NamedTuple):
 
 
 class _Event(NamedTuple):
-    """Something that `undo` reverses. Without edits, it is the passing of a due date."""
+    """A past event that may have changed a grade, with the gradebook edits that reverse it.
+
+    If `undo` is empty, the event is the passing of a due date.
+    """
 
     timestamp: int
     reason: str
@@ -144,7 +147,10 @@ def _replay(book: Gradebook, events: Sequence[_Event]) -> list[PastChange]:
 
 
 async def _scheme_events(session: Session, course: int) -> tuple[list[_Event], int]:
-    """Return the events, and the time before which the scheme is unknown."""
+    """Return an event for each saved version of the grading scheme, and when that history starts.
+
+    The time is in Unix ms. It is 0 unless older versions may have been discarded.
+    """
     records = await load_records(session, CourseScheme, course=course, history=True)
     events = []
     old = await load_default_scheme(session, course)

@@ -190,7 +190,7 @@ def _edit_cells(
 
 
 def set_scheme(scheme: GradingScheme) -> Edit:
-    """Replace the grading scheme."""
+    """Return a preview edit that replaces the grading scheme."""
 
     def edit(book: Gradebook) -> Gradebook:
         items = (replace(item, rule=scheme.rule_for(item.id)) for item in book.items)
@@ -200,12 +200,15 @@ def set_scheme(scheme: GradingScheme) -> Edit:
 
 
 def set_rule(rule: GradeItemRule) -> Edit:
-    """Change how one item counts."""
+    """Return a preview edit that changes an item's category, term or extra credit."""
     return _edit_column(rule.item, lambda column: replace(column, rule=rule))
 
 
 def set_assignment(item: int, content: Assignment) -> Edit:
-    """Edit a published assignment. If its points change, get `content` from `with_scale`."""
+    """Return a preview edit that changes a published assignment.
+
+    If the assignment's points change, get `content` from `with_scale`.
+    """
 
     def change(column: GradeItem) -> GradeItem:
         row = column.assignment and structs.replace(column.assignment, content=content)
@@ -215,7 +218,7 @@ def set_assignment(item: int, content: Assignment) -> Edit:
 
 
 def add_assignment(content: Assignment, rule: GradeItemRule, selection: Collection[int] = ()) -> Edit:
-    """Publish an assignment that counts according to `rule`.
+    """Return a preview edit that publishes an assignment, which counts according to `rule`.
 
     Former students do not owe it. `selection` applies if it is for selected students.
     """
@@ -239,22 +242,22 @@ def add_assignment(content: Assignment, rule: GradeItemRule, selection: Collecti
 
 
 def set_maximum(item: int, points: int, scale: PointScale) -> Edit:
-    """Change a manual column's points possible."""
+    """Return a preview edit that changes a manual column's maximum points."""
     return _edit_column(item, lambda column: replace(column, points=points, scale=scale))
 
 
 def set_archived(item: int, archived: bool) -> Edit:
-    """Archive, unpublish or delete a column, or bring it back."""
+    """Return a preview edit that removes a column from the totals, as archiving does, or brings it back."""
     return _edit_column(item, lambda column: replace(column, archived=archived))
 
 
 def set_exempt(item: int, students: Collection[int], exempt: bool) -> Edit:
-    """Grant or remove exemptions."""
+    """Return a preview edit that grants or removes these students' exemptions."""
     return set_exemptions(item, dict.fromkeys(students, exempt))
 
 
 def set_exemptions(item: int, exemptions: Mapping[int, bool]) -> Edit:
-    """Apply the result of `Audience.changes`."""
+    """Return a preview edit that sets whether each student is exempt, as `Audience.changes` lists them."""
     return _edit_cells(
         item,
         exemptions,
@@ -263,27 +266,27 @@ def set_exemptions(item: int, exemptions: Mapping[int, bool]) -> Edit:
 
 
 def set_extension(item: int, students: Collection[int], until: int | None) -> Edit:
-    """Grant extensions until a time in Unix ms, or remove them."""
+    """Return a preview edit that grants extensions until a time in Unix ms, or removes them with None."""
     return _edit_cells(item, students, lambda _student, cell: cell._replace(extended=until))
 
 
 def set_submitted(item: int, students: Collection[int], submitted: bool) -> Edit:
-    """Collect work, so that it is no longer missing, or the reverse."""
+    """Return a preview edit that marks these students' work as submitted, or as not submitted."""
     return _edit_cells(item, students, lambda _student, cell: cell._replace(submitted=submitted))
 
 
 def set_mark(item: int, student: int, mark: GradeMark) -> Edit:
-    """Replace a released grade in a manual column."""
+    """Return a preview edit that replaces a student's released grade in a manual column."""
     return _edit_cells(item, [student], lambda _student, cell: cell._replace(released=mark))
 
 
 def release_drafts(item: int, students: Collection[int]) -> Edit:
-    """Release these students' saved drafts."""
+    """Return a preview edit that releases these students' draft grades."""
     return _edit_cells(item, students, lambda _student, cell: cell._replace(released=cell.latest))
 
 
 def set_scores(item: int, scores: Mapping[int, Score | None], *, unreadable: bool = False) -> Edit:
-    """Replace released scores, by student."""
+    """Return a preview edit that replaces released scores. `scores` is keyed by student."""
 
     def change(student: int, cell: GradebookCell) -> GradebookCell:
         return cell._replace(released=cell.released._replace(score=scores[student], unreadable=unreadable))
@@ -292,7 +295,7 @@ def set_scores(item: int, scores: Mapping[int, Score | None], *, unreadable: boo
 
 
 def set_grades(item: int, grades: Iterable[tuple[GradingRow, GradeContent]]) -> Edit:
-    """Release new grades for the version that counts in each row."""
+    """Return a preview edit that releases new grades, each for the student's submission that counts."""
     scores = {}
     for row, grade in grades:
         scores[row.student] = Score.of(grade, row.scale, row.penalty_time(row.choice_for(grade).submission))

@@ -37,7 +37,13 @@ MAX_PASTED_CELLS = 20_000
 
 
 class CellEdit(NamedTuple):
-    """Text entered over the cell `before`. It means `mark`, unless `error` says why it cannot be saved."""
+    """Text that was typed or pasted into one gradebook cell.
+
+    Attributes:
+        before: The cell as it was.
+        mark: The grade that the text stands for.
+        error: Why the text cannot be saved, or "".
+    """
 
     student: int
     name: str
@@ -67,7 +73,11 @@ def mark_text(mark: GradeMark) -> str:
 
 
 def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
-    """Read points, Complete, Incomplete, EX or a blank. An override takes a percentage or scale grade."""
+    """Parse the text of a cell: points, Complete, Incomplete, EX (exempt) or a blank.
+
+    A column that overrides a total takes a percentage or a grade on the course's scale. Invalid text is
+    reported in `CellEdit.error`.
+    """
     item = book.columns[column]
     text = plain_digits(text).strip()
     edit = CellEdit(line.student, line.name, item, text, line.cells[column])
@@ -149,7 +159,7 @@ def _match_names(
 
 
 def immediate_edits(edits: Sequence[CellEdit]) -> list[changes.Edit]:
-    """Return, for a preview, the part of `save_edits` that students see without a release."""
+    """Return preview edits for the changes that students would see at once: exemptions from assignments."""
     return [
         changes.set_exempt(edit.item.id, [edit.student], edit.mark.exempt)
         for edit in edits
@@ -256,7 +266,11 @@ async def _save_assignment_grade(session: Session, row: GradingRow | None, edit:
 
 
 async def _with_edited_version(session: Session, row: GradingRow, edit: CellEdit) -> GradingRow:
-    """Never attribute an entry to work that the user had not seen. Undoing it also restores the version."""
+    """Return `row` with the submission that a grade typed into the gradebook should be for.
+
+    If the cell showed no submission, a new grade is not attributed to one that has arrived since. Undoing an
+    edit also restores the earlier choice of submission.
+    """
     if edit.is_undo and edit.before.record:
         for restored in await session.query(list_grades_by_id, (edit.before.record,)):
             if restored.submission is None and row.saved_choice.submission is not None:

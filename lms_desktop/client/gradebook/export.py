@@ -123,7 +123,7 @@ def _counted_points(line: GradebookLine, exempt: str) -> SheetRow:
 
 
 def _unique_titles(book: Gradebook) -> list[str]:
-    """Both importers identify a column by its title."""
+    """Return the column titles with duplicates numbered, because Canvas and Moodle match columns by title."""
     titles = [item.title for item in book.items]
     return [title if titles.count(title) == 1 else f"{title} #{n}" for n, title in enumerate(titles, 1)]
 

@@ -1,4 +1,8 @@
-"""Transfers a student's grades and extra time to another course. The originals stay where they are."""
+"""Transfers a student's grades and extra time to another course. The originals stay where they are.
+
+An instructor of the old course offers the grades. An instructor of the new course then maps each grade to a
+gradebook column and accepts the offer, or declines it.
+"""
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -43,7 +47,7 @@ ItemMapping = Mapping[int, int]
 
 @dataclass(frozen=True, slots=True)
 class GradeTransfer:
-    """A decrypted offer.
+    """An offer of a student's grades from another course, decrypted for the instructor who may accept it.
 
     Attributes:
         book: The new course's gradebook, with only this student.
@@ -218,7 +222,7 @@ def _convert(grade: OfferedGrade, item: GradeItem) -> GradeMark:
 
 
 def transfer_edits(transfer: GradeTransfer, mapping: ItemMapping) -> list[changes.Edit]:
-    """Describe `accept_offer` for `changes.preview_changes`. Raises like `plan_transfer`."""
+    """Return the gradebook edits that preview accepting an offer. Raises like `plan_transfer`."""
     edits = []
     for edit in plan_transfer(transfer, mapping).values():
         item = edit.item

@@ -1,4 +1,7 @@
-"""Previews a corrected key, a withdrawn question, new quiz settings or an update's new scores."""
+"""Previews how grades change when a quiz is scored again.
+
+The cause can be a corrected answer key, a withdrawn question, new settings or a new release of the app.
+"""
 
 import asyncio
 from collections.abc import Iterable

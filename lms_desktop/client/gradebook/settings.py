@@ -34,7 +34,10 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.gradebook.gradebook import CourseScheme, ManualColumn
 
 MAX_SKIPPED_DAYS = 180
-"""In a row. It is longer than any summer break, and shorter than a school year."""
+"""The most consecutive days that a late policy may leave uncounted.
+
+This is longer than any summer break, and shorter than a school year.
+"""
 _ISO_DATE = r"(\d{4}-\d\d-\d\d)"
 SCALE_PRESETS = {
     N_("A to F"): "A 90\nB 80\nC 70\nD 60\nF 0",
@@ -93,7 +96,7 @@ def parse_scale(text: str) -> tuple[ScaleStep, ...]:
 
 
 def format_scale(scale: Sequence[ScaleStep]) -> str:
-    """The inverse of `parse_scale`."""
+    """Format a grading scale as lines such as "B+ 87", which `parse_scale` reads."""
     return "\n".join(f"{step.label} {format_points(step.minimum)}" for step in scale)
 
 
@@ -125,7 +128,7 @@ def _parse_holiday(line: str) -> Holiday:
 
 
 def format_holidays(holidays: Sequence[Holiday]) -> str:
-    """The inverse of `parse_holidays`."""
+    """Format holidays as one date or date range per line, which `parse_holidays` reads."""
     return "\n".join(map(format_holiday, holidays))
 
 

@@ -1,4 +1,8 @@
-"""Autosaves a grader's annotations: to the local disk on every change, then to the ledger."""
+"""Autosaves a grader's annotations: to the local disk on every change, then to the ledger.
+
+Annotations are stored in batches. Each batch is a record in its own slot, and names the earlier copies of
+annotations that it replaces. Readers merge all the batches.
+"""
 
 import asyncio
 import secrets
@@ -33,7 +37,7 @@ class AnnotationEdit(Record):
 
 
 class _SentBatch(Record):
-    """The batch in a slot, and the ID of the record version that holds it."""
+    """A batch of annotations that has been sent, with its record's slot and version ID (`item`)."""
 
     student: int
     slot: int
@@ -162,7 +166,7 @@ class AnnotationStore:
         return script is not None and any(page.id == batch.script_page for page in script.content.pages)
 
     async def autosave(self) -> None:
-        """Have what the ledger lacks written to the local disk shortly. Raises `FileWriteError`."""
+        """Schedule a local autosave of the annotations that have not committed. Raises `FileWriteError`."""
         autosaves = self._session.local_autosaves
         await self._restore_input()
         saved = _SavedAnnotations(tuple(self._edits.values()), tuple(self._queued))
@@ -197,7 +201,10 @@ class AnnotationStore:
         return list(edits.values())
 
     def _merge(self, student: int) -> dict[Annotation, tuple[AnnotationCopy, ...]]:
-        """This user's copies come first, so that an annotation keeps its ID while they edit it."""
+        """Merge a student's stored annotations with unsent edits, and return each with its stored copies.
+
+        This user's batches are merged first, so that an annotation keeps its ID while they edit it.
+        """
         unsent = {-key: _to_batch(edits) for key, edits in enumerate(self._edits_by_source(student), 1)}
         sent = sorted(
             self._batches.get(student, {}).values(), key=lambda batch: batch.slot not in self._own_slots
@@ -207,7 +214,7 @@ class AnnotationStore:
         )
 
     def _compacted(self, student: int) -> list[_SentBatch]:
-        """Return the batches that still hold removed copies, without those copies."""
+        """Return cleaned versions of the batches that still contain replaced or deleted annotations."""
         batches = self._batches[student].values()
         compacted = []
         removed = {copy for batch in batches for copy in batch.content.removed}
@@ -271,7 +278,10 @@ _stores: WeakValueDictionary[tuple[Session, int], AnnotationStore] = WeakValueDi
 
 
 def annotation_store(session: Session, assignment: int) -> AnnotationStore:
-    """Return an assignment's store. It is shared with saves still in flight, which use the same autosave."""
+    """Return the session's single `AnnotationStore` for an assignment, creating it if necessary.
+
+    Callers share the store with any save that is still running, because they write the same autosave file.
+    """
     return _stores.setdefault((session, assignment), AnnotationStore(session, assignment))
 
 

@@ -76,7 +76,10 @@ async def delete_comment(session: Session, *, course: int, comment: int) -> Writ
 
 
 def search_comments(comments: tuple[Comment, ...], query: str) -> tuple[Comment, ...]:
-    """Return the comments that contain every word of `query`, once folded. Prefix matches come first."""
+    """Return the comments that contain every word of `query`, ignoring case and accents.
+
+    Comments that start with the query come first.
+    """
     terms = fold_text(query).split()
     hits = [comment for comment in comments if all(word in fold_text(comment.text) for word in terms)]
     prefix = " ".join(terms)

@@ -38,7 +38,10 @@ class DuplicateIndex:
     """Finds identical files in current submissions, ignoring empty, starter and generated files."""
 
     def __init__(self, grading_list: GradingList, distributed: Iterable[FileEntry] = ()) -> None:
-        """`distributed` adds starter files that the grading list lacks: see `load_distributed_files`."""
+        """Index the submitted files by hash.
+
+        `distributed` lists further starter files to ignore. See `load_distributed_files`.
+        """
         self._files = grading_list.files
         self._generated = grading_list.generated
         self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}

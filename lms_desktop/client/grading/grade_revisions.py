@@ -64,10 +64,14 @@ async def load_grade_history(session: Session, *, assignment: int, student: int)
 
 @dataclass(frozen=True, slots=True)
 class GradeConflict:
-    """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved.
+    """Two graders' concurrent edits of one grade.
 
-    Both sides have the rubric scores of both. If `is_trivial`, keeping `mine` loses nothing. Each is for
-    its own submission.
+    Rubric scores merge without conflict, so both sides include the scores of both graders. The two sides may
+    be for different submissions.
+
+    Attributes:
+        current: The ID of `theirs`, which is in effect until the conflict is resolved.
+        is_trivial: Keeping `mine` would lose nothing.
     """
 
     current: int
@@ -143,7 +147,7 @@ async def _compare(
 
 
 async def _load_base(session: Session, history: Sequence[GradeRow], grade: GradeRow) -> GradeContent:
-    """Return the last current grade that the author of a conflicting one had seen."""
+    """Return the grade that a conflicting edit started from, or a blank grade if there was none."""
     for earlier in history:
         if grade.conflicting and earlier.grade == grade.replaces:
             grade = earlier

@@ -1,12 +1,12 @@
-"""Turns submitted quiz attempts and confirmed scripts into draft grades, in a staff member's app.
+"""Scores submitted quiz attempts and scanned tests (scripts) as draft grades, in a staff member's app.
 
-Scores are derived from the responses, the current key and the graders' marks, so scoring can be
-interrupted and repeated. A grade holds the score as its only criterion: points that a grader adds by hand
-are then an adjustment, which survives regrading.
+Scores are derived from the responses, the current answer key and the marks that graders gave to single
+responses, so scoring can be interrupted and repeated. A grade holds the score as its only rubric criterion.
+Points that a grader adds by hand are then an adjustment, which survives regrading.
 
-An update may score an answer differently. The app therefore compares each saved score with its own when it
-first sees it. One that it reproduces follows later edits of the key and marks. Any other is kept, apart from
-graders' marks, until staff accept the new score in a preview.
+A new release of the app may score an answer differently. The app therefore recomputes each saved score when
+it first sees it. If the result is the same, the score follows later edits of the key and marks. Otherwise the
+saved score is kept, apart from graders' marks, until staff accept the new score in a preview.
 """
 
 import asyncio
@@ -92,7 +92,7 @@ _MarkAddress = tuple[int, int, int]
 
 @dataclass(frozen=True, slots=True)
 class ScoredAttempt:
-    """A script or one version of an attempt, with its questions in the order that the student saw.
+    """The scored responses of a quiz attempt or a test on paper, in the order that the student saw them.
 
     Attributes:
         rivals: The other attempts that could count under another due date or late policy.
@@ -125,7 +125,11 @@ class ScoredAttempt:
 
     @property
     def reviewed_responses(self) -> tuple[ScoredResponse, ...]:
-        """The responses as the student may see them: without points that would contradict a kept total."""
+        """The scored responses to show to the student.
+
+        If only a total was kept from an earlier release of the app, the responses' points are left out,
+        because they would not add up to it.
+        """
         if self.kept_total is None:
             return self.responses
         return tuple(map(_without_points, self.responses))
@@ -138,7 +142,9 @@ def _without_points(scored: ScoredResponse) -> ScoredResponse:
 
 @dataclass(frozen=True, slots=True, repr=False)
 class QuizResults:
-    """Everything that scores depend on. Call the methods that cover the whole class in a thread.
+    """A quiz's answer key, responses and graders' marks, from which scores are calculated.
+
+    Call the methods that cover the whole class in a worker thread.
 
     Attributes:
         histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
@@ -163,7 +169,7 @@ class QuizResults:
 
     @property
     def students(self) -> Collection[int]:
-        """Those who have submitted an attempt, or have a script that can be scored."""
+        """The IDs of the students who have submitted an attempt, or have a script that can be scored."""
         return self.scripts.sources.keys() if self.quiz.is_on_paper else self.histories.keys()
 
     def sources(self, student: int) -> list[ResponseSource]:
@@ -187,7 +193,10 @@ class QuizResults:
         return self.marks.get(_mark_address(source, response), ResponseMark())
 
     def earlier_mark(self, source: ResponseSource, response: Response) -> ResponseMark | None:
-        """Return the latest mark for the same question if this response has none, as after a rescan."""
+        """Return a grader's latest mark for the student's other responses to the same question, or None.
+
+        The result is None if this response has a mark itself. A rescan, for example, leaves it without one.
+        """
         address = _mark_address(source, response)
         if address in self.marks:
             return None
@@ -196,7 +205,7 @@ class QuizResults:
         )
 
     def score(self, source: ResponseSource) -> ScoredAttempt:
-        """Score a source, keeping any saved points that this build would not give."""
+        """Score an attempt or script. Saved points that this release of the app would not give are kept."""
         attempt = self._compute(source)
         saved = self.kept.get(source.id)
         return attempt if saved is None else self._restore(attempt, saved)
@@ -226,7 +235,7 @@ class QuizResults:
 
     @property
     def active_rows(self) -> list[GradingRow]:
-        """The students whose attempts a preview covers."""
+        """The rows of the active students who have an attempt or script to score."""
         return [row for row in self.grading_list.rows if row.student in self.students and not row.is_inactive]
 
     def _compute(self, source: ResponseSource) -> ScoredAttempt:
@@ -281,7 +290,10 @@ class QuizResults:
         return {student: attempt for student in self.students if (attempt := self.counted(student))}
 
     def analyse(self) -> dict[int, ItemStatistics]:
-        """Analyse first attempts, because later ones are not independent of them."""
+        """Return statistics for each question, by item index.
+
+        Only first attempts and scripts are used, because a student's later attempts are not independent.
+        """
         first = [histories[0] for histories in self.histories.values() if histories]
         sources: list[ResponseSource] = [*self.scripts.sources.values()]
         sources += (AttemptSource(history, history.submitted) for history in first if history.submitted)
@@ -293,7 +305,7 @@ class QuizResults:
         return attempt.source.encode_review(self.key, attempt.reviewed_responses, show_answers=show_answers)
 
     def regraded(self) -> Self:
-        """Return the results after `QuizScorer.accept_new_scores`."""
+        """Return the results with every score recomputed, as after `QuizScorer.accept_new_scores`."""
         return replace(self, kept={})
 
     def with_locale(self, locale: Locale) -> Self:
@@ -355,7 +367,10 @@ def _mark_address(source: ResponseSource, response: Response) -> _MarkAddress:
 
 
 def _grade_with(row: GradingRow, attempts: AttemptScores, grader: int) -> GradeContent:
-    """Without `attempts`, the grade loses its score and the adjustment to it, but keeps its feedback."""
+    """Return a student's grade with the score of `attempts[0]`, the attempt that counts.
+
+    If `attempts` is empty, the score and any manual adjustment are removed, but the feedback stays.
+    """
     grade = row.latest_grade or GradeContent()
     is_zero_for_absence = row.is_on_paper and grade.points == 0 and not saved_attempts(row)
     if row.has_stale_zero or is_zero_for_absence:  # it must not become the score of work that awaits review
@@ -548,7 +563,10 @@ class QuizScorer:
         self._checked_students.add(student)
 
     async def accept_new_scores(self, previewed: QuizResults) -> None:
-        """Let the next `score` replace the saved scores that `previewed` kept. Show staff a preview first."""
+        """Allow the next `score` to replace the saved scores that this release calculates differently.
+
+        Call it only after staff have seen the changes in `previewed`.
+        """
         async with self._load_lock:
             for row in previewed.active_rows:
                 if any(source.id in previewed.kept for source in previewed.sources(row.student)):
@@ -585,11 +603,14 @@ class QuizScorer:
         }
 
     async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
-        """Queue a mark. The next `score` includes it in the grade."""
+        """Queue a grader's mark for one response. The next `score` includes it in the grade."""
         return await self._save_mark(_mark_address(attempt.source, response), mark)
 
     async def accept_rereading(self, before: QuizResults, after: QuizResults) -> None:
-        """Queue what `QuizResults.with_locale` changed. Show staff a preview first."""
+        """Save the marks that make typed numbers count in a new locale, once staff have seen a preview.
+
+        `after` is the result of `before.with_locale`.
+        """
         current = await self._load_marks(before.quiz)  # A colleague may have graded during the preview.
         for address, mark in after.marks.items():
             if mark != before.marks.get(address):
@@ -621,7 +642,9 @@ class QuizScorer:
     async def score(
         self, on_progress: Callable[[int, int], None] = lambda done, total: None, *, reread: bool = False
     ) -> bool:
-        """Commit forked versions, and save the draft grades and reviews that are out of date.
+        """Score the quiz, and save the draft grades and per-question results that are out of date.
+
+        Versions of an attempt that diverged on different computers are first collected as submissions.
 
         Returns:
             False if it stopped for lack of a quorum. Call it again later. On paper, that matters only if
@@ -667,7 +690,10 @@ class QuizScorer:
             )
 
     async def _commit_forks(self, quiz: QuizRow, histories: list[AttemptHistory]) -> None:
-        """Try each fork once. One that is rejected, for example by a quota, must not hold back the class."""
+        """Collect the diverged versions of attempts that exist only as autosaves, as submissions.
+
+        Each is tried once, so that a rejection, for example by a quota, does not hold up scoring the class.
+        """
         for history in histories:
             forks = {version.save.value.signature for version in history.versions if version.is_collectable}
             if history.error is None and not forks <= self._sent_forks:
@@ -678,7 +704,10 @@ class QuizScorer:
     async def _store(
         self, results: QuizResults, scores: Mapping[int, _NewScore], digests: Mapping[int, bytes]
     ) -> bool:
-        """Save a new draft even if the total is the same, so that a changed review can be released."""
+        """Save students' per-question results and draft grades. Return False if they have not committed.
+
+        A new draft is saved even if the total is the same, so that the changed results can be released.
+        """
         session = self._session
         quiz = results.quiz
         await session.require_supported([score.results for score in scores.values()])
@@ -735,7 +764,10 @@ def _find_saved(
 def _recompute_saved_scores(
     results: QuizResults, rows: Sequence[GradingRow], reviews: Mapping[int, QuizReview]
 ) -> dict[int, dict[int, SavedScore]]:
-    """Return the saved scores of each student whose review this build reproduces, without reading it."""
+    """Return the saved scores that can be established without downloading the stored results.
+
+    If a student's recomputed results have the stored hash, they are the saved results. Others are left out.
+    """
     saved = {}
     for row in rows:
         attempt = results.counted(row.student)
@@ -790,7 +822,10 @@ def _new_score(results: QuizResults, row: GradingRow, stored_digest: bytes | Non
 
 
 def _cleared_score(results: QuizResults, row: GradingRow, stored_digest: bytes | None) -> _NewScore | None:
-    """Remove the score and the review of a script that is gone. They may have been another student's."""
+    """Return an empty score for a student whose script is gone, or None if nothing should be cleared.
+
+    The old score and results must go, because they may have come from another student's pages.
+    """
     if results.scripts.unscored.get(row.student) is UnscoredReason.LOCKED:
         return None
     review = encode_script_review(results.key, (), (), show_answers=False)

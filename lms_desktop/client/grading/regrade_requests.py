@@ -46,7 +46,10 @@ class RegradeThread:
 
 @dataclass(frozen=True, slots=True)
 class Regrades:
-    """When an assignment's requests are accepted (None if they are not), and those the user can read."""
+    """An assignment's regrade requests that the user can read, and the window in which to make one.
+
+    `window` is None if requests are not allowed.
+    """
 
     window: RegradeWindowRow | None = None
     threads: tuple[RegradeThread, ...] = ()
@@ -58,7 +61,10 @@ class Regrades:
         ]
 
     def open_until(self, released_at: int) -> int | None:
-        """Return the deadline for a grade that was released at a time, or None if it has passed (Unix ms)."""
+        """Return the deadline for contesting a grade released at `released_at`, both in Unix ms.
+
+        The result is None if requests are not allowed or the deadline has passed.
+        """
         if self.window is None:
             return None
         until = self.window.deadline(released_at)
@@ -67,7 +73,7 @@ class Regrades:
 
 @dataclass(frozen=True, slots=True)
 class RegradeSubject:
-    """What a request is about. See `RegradeRequest`."""
+    """What a regrade request is about: a rubric criterion, a quiz question, or by default the whole grade."""
 
     title: str = ""
     criterion: int | None = None
@@ -133,7 +139,9 @@ async def load_regrades(session: Session, *, course: int, assignment: int) -> Re
 async def allow_regrade_requests(
     session: Session, *, assignment: int, until: int | None, days: int = 0
 ) -> WriteResult:
-    """Accept requests until a time (Unix ms), for some days after each release, or with neither not at all.
+    """Allow regrade requests until a time (Unix ms), or for some `days` after each grade's release.
+
+    If neither is given, requests are turned off.
 
     Raises:
         InvalidInputError: The time has passed.

@@ -59,9 +59,7 @@ class AttemptSource:
 
     @property
     def id(self) -> int:
-        """An ID that is unique within the quiz, and the same for all versions and reopenings of the
-        attempt.
-        """
+        """An ID that is unique in the quiz, and shared by all versions and reopenings of the attempt."""
         return self.history.first_attempt
 
     @property

@@ -67,14 +67,19 @@ async def return_for_resubmission(
 
 
 async def withdraw_resubmission(session: Session, *, row: GradingRow) -> None:
-    """Withdraw the request, and any attempt that came with it. Raises like `set_resubmission`."""
+    """Withdraw a request to resubmit, and any quiz attempt that it granted. Raises like
+    `set_resubmission`.
+    """
     for quiz in await session.query(get_quiz, row.assignment):
         await grant_attempt(session, quiz, row.student, granted=False)
     await set_resubmission(session, assignment=row.assignment, student=row.student, submission=None)
 
 
 async def _prepare_retake(session: Session, quiz: QuizRow, student: int) -> None:
-    """Grant an attempt, and replace the stored results, which the release would otherwise reveal."""
+    """Grant a student another attempt, and save their results again without the answer key.
+
+    Releasing the grade would otherwise show them the correct answers before the retake.
+    """
     scorer = QuizScorer(session, quiz.assignment, students={student})
     for history in (await scorer.load()).histories.get(student, ()):
         if history.error is not None:

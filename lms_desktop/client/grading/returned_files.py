@@ -365,7 +365,7 @@ async def open_returned_files(session: Session, returned: FeedbackFiles) -> Stor
 
 
 async def _queued_files(session: Session, file: int) -> list[GradeFileRow]:
-    """Like `get_grade_file`, for files that the user attached offline."""
+    """Return the row of returned files whose command is still in the outbox, or an empty list."""
     for item in await session.outbox():
         is_match = item.kind == GradeFile.KIND and derive_record_id(*item.key) == file
         if is_match and (envelope := await session.link.call(GetEnvelope(*item.key))):

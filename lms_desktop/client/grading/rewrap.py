@@ -73,9 +73,12 @@ from lms_desktop.school.schema import Command
 from lms_desktop.school.workspaces.workspaces import RestoredKeys
 
 AUTOSAVE_RECHECK_S = 600
-"""The computers that hold a re-invited student's autosaves may have been off at the last check."""
+"""How often to look again for a re-invited student's autosaves, whose computers may have been off."""
 RECENT_RESET_MS = 30 * DAY
-"""For this long, `run_if_saves_arrived` looks for a student's saves. Later ones wait for the recheck."""
+"""For how long after a student's keys were reset `run_if_saves_arrived` watches for their autosaves.
+
+Autosaves that arrive later are found by the check every `AUTOSAVE_RECHECK_S`.
+"""
 log = logging.getLogger(__name__)
 
 
@@ -173,7 +176,7 @@ class Rewrapper:
                 return
 
     async def run_if_saves_arrived(self) -> None:
-        """Call `run` if a recently re-invited student has a new quarantined save.
+        """Call `run` if a new autosave has arrived that a recently re-invited student signed with an old key.
 
         Call it periodically: saves are not in the log, so no change announces them.
         """
@@ -297,7 +300,10 @@ class Rewrapper:
             await self._rewrap_items(items, recipient, command, course.content.title)
 
     async def _disclose_stranded(self, course: int) -> None:
-        """Save again the public records that publishing their draft failed to disclose."""
+        """Make readable any public record, such as a rubric, that stayed secret when its draft was published.
+
+        Saving the record again discloses its key.
+        """
         for row in await self._session.query(list_stranded_records, course):
             (content,) = await decrypt_records(self._session, [row], RECORD_TYPES[row.type])
             if isinstance(content, RecordContent) and row.item not in self._disclosed:

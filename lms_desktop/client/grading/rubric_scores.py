@@ -58,7 +58,10 @@ async def find_assignment(session: Session, course: int, number: int) -> Assignm
 async def load_concurrent_scores(
     session: Session, assignments: Iterable[int], students: Iterable[int]
 ) -> dict[tuple[int, int], Scores]:
-    """Return, by (assignment, student), the scores in grades that lost a race. They still count."""
+    """Return the rubric scores in grades that lost to a concurrent edit, by (assignment, student).
+
+    Rubric scores are merged between graders, so these scores still count.
+    """
     rows = await session.query(list_conflicting_grades, tuple(assignments), tuple(students))
     scores: dict[tuple[int, int], Scores] = {}
     for row, grade in zip(
@@ -73,7 +76,10 @@ async def load_concurrent_scores(
 def rescore_grade(
     grade: GradeContent, maximum: int, rubric: Rubric | None = None, scores: Scores = ()
 ) -> GradeContent:
-    """Apply `rescore` to a grade, by default with its own rubric. One without scores is unchanged."""
+    """Merge `scores` into a grade, and recalculate its points with `rubric` or else the grade's own.
+
+    A grade that has no rubric scores and gets none is returned unchanged.
+    """
     before = grade.rubric or (RubricAssessment(rubric) if rubric and scores else None)
     if before is None:
         return grade
@@ -82,7 +88,10 @@ def rescore_grade(
 
 
 def manual_part(grade: GradeContent) -> tuple[GradeContent, int]:
-    """Return what cannot be merged: the grade without what its rubric determines, and its adjustment."""
+    """Return the grade without its rubric scores and their points, and the grader's manual adjustment.
+
+    These are the parts in which concurrent edits can conflict, since rubric scores are merged.
+    """
     if grade.rubric is None:
         return grade, 0
     points = grade.points if grade.rubric.points is None else None

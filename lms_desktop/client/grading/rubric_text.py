@@ -33,7 +33,7 @@ def _new_id() -> int:
 
 
 class RubricItemText(Struct):
-    """An item as it was typed."""
+    """A level, addition or deduction of a rubric criterion, as unparsed text from the editor."""
 
     text: str = ""
     points: str = ""
@@ -41,7 +41,10 @@ class RubricItemText(Struct):
 
 
 class CriterionText(Struct):
-    """A criterion as it was typed. The maximum of levels is that of the best one, so ``points`` is unused."""
+    """A rubric criterion as unparsed text from the editor.
+
+    `points` is its maximum. A criterion with levels ignores it, and takes the points of its best level.
+    """
 
     title: str = ""
     kind: CriterionKind = CriterionKind.LEVELS
@@ -62,7 +65,7 @@ def format_criterion_score(criterion: Criterion, score: int | None) -> str:
 
 
 def format_rubric(rubric: Rubric) -> list[CriterionText]:
-    """The inverse of `parse_rubric`."""
+    """Convert a rubric to the text of the editor's fields, which `parse_rubric` reads."""
     return [
         CriterionText(
             criterion.title,

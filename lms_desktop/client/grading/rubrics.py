@@ -82,7 +82,7 @@ async def save_rubric(
 
 
 def inherit_scales(edited: Rubric, current: Rubric | None, maximum: int, *, keep_shares: bool) -> Rubric:
-    """Return an edit of `current` as `save_rubric` stores it.
+    """Return an edited rubric with the scale factors that it inherits from `current`, ready to store.
 
     The rubric of a rescaled assignment stays scaled, unless it was edited to add up to `maximum`.
     """
@@ -99,7 +99,10 @@ def inherit_scales(edited: Rubric, current: Rubric | None, maximum: int, *, keep
 
 
 def is_reweighted(edited: Rubric, current: Rubric | None) -> bool:
-    """Return whether an edit changes a criterion's maximum in a way that `keep_shares` affects."""
+    """Return whether an edit changes a criterion's maximum, so that existing scores could be rescaled.
+
+    Criteria with levels are ignored. See `keep_shares` in `save_rubric`.
+    """
     maxima = {criterion.id: criterion.points for criterion in current.criteria} if current else {}
     return any(
         criterion.kind is not CriterionKind.LEVELS
@@ -160,7 +163,7 @@ async def are_names_hidden(session: Session, assignment: int) -> bool:
 
 
 async def set_names_hidden(session: Session, assignment: int, *, is_hidden: bool) -> None:
-    """Change what `are_names_hidden` returns."""
+    """Turn anonymous grading of an assignment on or off, for this user on this computer."""
     if is_hidden:
         await session.local_autosaves.save(f"hide-names/{assignment}", SavedText(""))
     else:

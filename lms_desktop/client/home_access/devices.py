@@ -1,4 +1,8 @@
-"""Add and remove a student's devices, sign in with one, and keep their pinned staff keys current."""
+"""Add and remove a student's devices, sign in with one, and keep their pinned staff keys current.
+
+A grant is the student's keys, wrapped for one device. A browser's pins are the staff keys that the student's
+app signed at school. The browser checks keys against them, so that a gateway cannot substitute its own.
+"""
 
 import asyncio
 import contextlib
@@ -94,7 +98,11 @@ async def open_device_session(link: Link, device: DeviceKey, grant: GrantRow, us
 
 
 async def unlock_grant(link: Link, device: DeviceKey, grant: GrantRow, user_data: Path) -> Session:
-    """Like `open_device_session`, but without pinning, for a link to the local node."""
+    """Unwrap a student's keys with a device's secret, and return a session for them.
+
+    Unlike `open_device_session`, the session trusts the staff keys that `link` supplies, as suits a local
+    node.
+    """
     school, rows = await asyncio.gather(load_school(link), link.query(get_person_keys, grant.person))
     try:
         keys = device.unwrap(grant.wrapped, school.cluster_id, grant.person)
@@ -110,7 +118,10 @@ async def unlock_grant(link: Link, device: DeviceKey, grant: GrantRow, user_data
 
 
 async def refresh_pins(session: Session) -> None:
-    """Update the pins of the user's browsers, if there is a quorum. Call it only in the lab."""
+    """Sign the current staff keys as trusted for each of the user's browsers, if there is a quorum.
+
+    Call it only on a school computer, never with keys that came through the gateway.
+    """
     await session.wait_for_keys()
     for device in await load_devices(session, session.person.number):
         if device.kind is DeviceKind.BROWSER and (await session.status()).quorum:

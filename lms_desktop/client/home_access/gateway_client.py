@@ -67,7 +67,10 @@ MAX_RECONNECT_S: Final = 20.0
 SLOWEST_BYTES_PER_S: Final = 8_000
 """A call's timeout is extended by the time that sending it takes at this rate."""
 PIECES_IN_FLIGHT: Final = 4
-"""Enough for 14 Mbit/s at a round trip of 150 ms. At 256 kbit/s, they fill the line for 8 s."""
+"""How many pieces of a file are transferred at once.
+
+This is enough for 14 Mbit/s at a round trip of 150 ms. At 256 kbit/s, they occupy the connection for 8 s.
+"""
 _HANDSHAKE_ID = 1
 _SUBSCRIBE_ID = 2
 _PERMITS_ID = 3
@@ -142,7 +145,7 @@ async def pair_device(open_socket: OpenSocket, code: str, timeout_s: float = REM
 
 
 class _Channel:
-    """The calls of one connection, which outlive its sockets."""
+    """One connection to the gateway with its unanswered calls, which are kept when its socket reconnects."""
 
     def __init__(self) -> None:
         self.socket: Socket | None = None
@@ -338,7 +341,10 @@ class GatewayClient(Link):
             del channel.calls[number]
 
     def _count_replies(self, channel: _Channel) -> int:
-        """Count the replies behind which a call on `channel` may have waited. Files fill the whole line."""
+        """Return a counter of received replies, whose growth shows that a call on `channel` is only delayed.
+
+        Replies on the files channel count too, because a transfer can use all the bandwidth.
+        """
         return channel.replies + self._files.replies
 
     async def _maintain(self, channel: _Channel) -> None:

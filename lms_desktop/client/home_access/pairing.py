@@ -19,7 +19,7 @@ PAIRING_LIFETIME_S: Final = 600
 
 @dataclass(frozen=True, slots=True)
 class Pairing:
-    """An offer that is waiting at the gateway.
+    """A one-time link for pairing a browser, which the gateway holds until it is used or expires.
 
     Attributes:
         url: The link to open. The code is in its fragment, which browsers do not send.

@@ -1,4 +1,4 @@
-"""Writes a course model into a course.
+"""Imports a `CourseModel`, the parsed contents of a course export, into a course of the school.
 
 Items have the same plan IDs in every import and questions are compared by content, so each step looks at the
 course and writes only what it lacks. Any instructor can resume on any computer. The last step extends the
@@ -86,7 +86,7 @@ class ImportOptions:
 
 @dataclass(frozen=True, slots=True)
 class ImportExportReport:
-    """The rows of items and questions, with (title, kind) cells, and notes on the course as a whole."""
+    """The report of an import or export: a row for each item and question, and notes on the whole course."""
 
     rows: tuple[ImportRow, ...]
     notes: tuple[str, ...]
@@ -103,7 +103,7 @@ async def require_lesson_support(session: Session) -> None:
 
 
 class CourseImport:
-    """One export and the course that it goes into.
+    """Previews and runs the import of one parsed export into one course.
 
     Args:
         restore_deleted: Also add what an earlier import added and staff have removed since.
@@ -244,7 +244,10 @@ class CourseImport:
             self._skip_deleted()
 
     def _is_left_alone(self, key: int) -> bool:
-        """Return whether an item or question must stay as staff have left it since an earlier import."""
+        """Return whether to skip an item or question because an earlier import already added it.
+
+        Staff may have edited or deleted it since. This is always False when deleted items are being restored.
+        """
         return not self._restores_deleted and key in self._history
 
     def _skip_deleted(self) -> None:
@@ -303,7 +306,10 @@ class CourseImport:
             raise rejection_error(settled, settled.label)
 
     async def _reserve(self, order: list[int]) -> None:
-        """Give each run of new items its place, before the item that follows it in the export."""
+        """Reserve positions in the course's plan for the new items, given all plan IDs in export order.
+
+        Consecutive new items go before the existing item that follows them in the export.
+        """
         known = {entry.plan_id for entry in await self._session.query(list_plan_entries, self._course)}
         if self._outline:  # It also has the chapters of earlier imports.
             placed = known.union(order)
@@ -439,12 +445,19 @@ class CourseImport:
             await store_scheme(session, course, scheme, replaces)
 
     def _source_settings(self, default: GradingScheme) -> GradingScheme:
-        """Return the source's settings. A new course keeps its own clock and its rule for granted time."""
+        """Return the export's grading settings, adapted to the course's `default` scheme.
+
+        If the default has a time zone for late days, that zone and its rule for extra time are kept.
+        """
         source = _settings(self._model.scheme.without_terms())
         return replace(source, late=source.late.counting_like(default.late)) if default.late.zone else source
 
     async def _merged_scheme(self) -> GradingScheme:
-        """Adopt the source's scheme in a new course. Otherwise only add to it, so that no total changes."""
+        """Return the course's grading scheme with the export's merged in.
+
+        A new course adopts the export's scheme. Any other only gains rules for the imported items, and
+        categories of weight 0.
+        """
         source = self._model.scheme.without_terms()
         scheme = await load_scheme(self._session, self._course)
         ids = await self._stable_ids()
@@ -475,7 +488,7 @@ class CourseImport:
 
 
 def _sections(model: CourseModel) -> dict[int, int | None]:
-    """Return the plan ID of each item's section, by the item's. A section has its own."""
+    """Map each item's plan ID to the plan ID of its section. A section maps to itself."""
     sections = {}
     section = None
     for item in model.items:
@@ -490,7 +503,9 @@ def _settings(scheme: GradingScheme) -> GradingScheme:
 
 
 def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
-    """Replace the settings that the school cannot store yet."""
+    """Return the model without the question settings that `rules_version` lacks, with a note for each
+    loss.
+    """
     questions = []
     for question in model.questions:
         item, lost = fit_to_school(question.item, rules_version)
@@ -499,7 +514,7 @@ def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
 
 
 def _topic_as_page(item: CourseItem) -> CourseItem:
-    """Keep a discussion's prompt in a school that cannot hold discussions yet."""
+    """Convert a discussion to a page with its prompt, for a school whose rules version has no discussions."""
     if item.kind is not Kind.DISCUSSION or item.assignment is None:
         return item
     text = item.text or escape_markdown(item.title)

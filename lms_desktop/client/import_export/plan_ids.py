@@ -7,7 +7,7 @@ from lms_desktop.school.courses.assignments import list_assignments
 
 
 async def load_stable_ids(session: Session, plan: Plan) -> dict[int, int]:
-    """Return the `GradeItemRule.item` of each assignment and quiz, by plan ID."""
+    """Map the plan ID of each assignment and quiz to the ID by which the grading scheme refers to it."""
     published = {
         row.assignment: row.stable_id for row in await session.query(list_assignments, plan.course.course)
     }

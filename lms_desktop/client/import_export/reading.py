@@ -39,7 +39,10 @@ _CHECK_STEP: Final = 50  # items between progress reports and chances to cancel
 _MAX_BUFFERED_BYTES: Final = 8 << 20
 
 Chooser = Callable[[ImportChoices], Awaitable[Sequence[int]]]
-"""Returns the indexes of the chosen options. Only a choice of files may be empty."""
+"""Asks which lessons, chapters or files to import, and returns the indexes of the chosen options.
+
+The result may be empty only for a choice of files.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +59,9 @@ class CheckedCourse:
 
 
 async def choose_matching(choices: ImportChoices, searches: Sequence[str] = ()) -> Sequence[int]:
-    """Choose what has all words of any search. Without one, choose every lesson or chapter, but no file.
+    """Return the indexes of the options that contain every word of at least one search.
+
+    Without searches, every lesson or chapter is chosen, but no file.
 
     Raises:
         InvalidInputError: A search matches nothing.

@@ -235,9 +235,7 @@ async def _report_card(
 async def _checkpoint(
     export: StudentCourseExport, item: PersonalItem[WorkspaceCheckpoint], entry: ArchiveEntry
 ) -> None:
-    """Add the files of a workspace checkpoint: all for the newest, and only changed files for earlier
-    ones.
-    """
+    """Add a workspace checkpoint's files: all for the newest, and only changed files for earlier ones."""
     assignment = item.row.assignment
     files = (await read_checkpoint(export.session, item.content)).files
     if item.is_replaced:

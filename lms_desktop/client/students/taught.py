@@ -8,9 +8,7 @@ from lms_desktop.school.gradebook.gradebook import list_gradebook_students
 
 
 async def list_taught_courses(session: Session, *, archived: bool = False) -> list[CourseRow]:
-    """Return the courses in which the user is an instructor or assistant, even if they are an
-    administrator.
-    """
+    """Return only the courses in which the user is an instructor or assistant, even for administrators."""
     return [row for row in await list_courses(session, archived=archived) if row.teaches]
 
 
