@@ -6,9 +6,11 @@ from lms_desktop.resources import resource
 
 CODE_FONT = "DejaVu Sans Mono"
 TEXT_FONTS = ("DejaVu Sans", "Noto Sans Devanagari", "Noto Sans Arabic")
-"""Together they cover Latin, Greek, Cyrillic, Arabic, Hebrew and Devanagari, in regular and bold.
+"""The font families for ordinary text, in order of preference.
 
-The last has tall lines, so it supplies only the letters that DejaVu lacks, such as those of Urdu names.
+Together they cover Latin, Greek, Cyrillic, Arabic, Hebrew and Devanagari, in regular and bold. Noto Sans
+Arabic comes last because its lines are tall. It supplies only the letters that DejaVu lacks, such as some in
+Urdu names.
 """
 
 

@@ -1,7 +1,7 @@
 """OCR with Tesseract. Use only in the subprocesses that parse untrusted files.
 
-There is one model per script (see `resources/README.md`). Confidence is about 90% for clear print
-and under 60% for handwriting or upside-down text, so lines below `MIN_CONFIDENCE` are dropped.
+There is one model per writing system (see `resources/README.md`). Confidence is about 90% for clear print and
+under 60% for handwriting or upside-down text, so lines below `MIN_CONFIDENCE` are dropped.
 """
 
 import os

@@ -1,4 +1,8 @@
-"""Lays out course content in its direction. Qt would go by each paragraph's first letter."""
+"""Sets the direction, left-to-right or right-to-left, of each paragraph in a `QTextDocument`.
+
+Qt would decide by each paragraph's first letter. This module considers the whole text and the course's
+language.
+"""
 
 from collections.abc import Iterator
 from itertools import accumulate
@@ -29,11 +33,12 @@ def set_block_direction(block: QTextBlock, is_rtl: bool) -> None:
 
 
 def apply_directions(document: QTextDocument, *, in_rtl: bool, is_fixed: bool = False) -> None:
-    """Give each paragraph of a read-only document its direction, and insert isolates.
+    """Set the direction of each paragraph of a read-only document, and insert Unicode bidi isolates.
 
     Args:
-        in_rtl: The direction of the course.
-        is_fixed: Start every paragraph on that side, whatever its language, as beside a radio button.
+        in_rtl: Whether the course is right-to-left.
+        is_fixed: Give every paragraph the course's direction, whatever its language, as the label of a radio
+            button needs.
     """
     if not in_rtl and not has_right_to_left(document.toRawText()):
         return
@@ -66,7 +71,7 @@ def apply_directions(document: QTextDocument, *, in_rtl: bool, is_fixed: bool = 
 
 
 def _mirror_numbers(text_list: QTextList) -> None:
-    """Put the full stop between a number and its item. Qt reverses them twice."""
+    """In a right-to-left list, put the full stop between each number and its item. Qt puts it outside."""
     values = text_list.format()
     if not values.numberPrefix():
         values.setNumberPrefix(values.numberSuffix() or ".")
@@ -75,7 +80,10 @@ def _mirror_numbers(text_list: QTextList) -> None:
 
 
 def _mask_code(block: QTextBlock) -> str:
-    """Return a paragraph's text with a Latin letter for each UTF-16 code unit of code, which is one run."""
+    """Return a paragraph's text with inline code replaced by "x"s, so that it is one left-to-right run.
+
+    The length in UTF-16 code units is unchanged.
+    """
     units = bytearray(block.text().encode("utf-16-le", "replace"))
     for run in block.textFormats():
         if CODE_FONT in run.format.font().families():

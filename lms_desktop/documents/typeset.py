@@ -203,7 +203,7 @@ class Typesetter:
 
 
 def directed_text(text: str) -> tuple[str, QTextOption]:
-    """Return prose with its isolates, and the option that wraps and aligns it in its own direction."""
+    """Return the text with bidi isolates added, and a `QTextOption` that aligns it in its own direction."""
     is_rtl = is_paragraph_rtl(text, in_rtl=False)
     return isolate(text, in_rtl=is_rtl), _wrapping(is_rtl=is_rtl)
 

@@ -1,1 +1,6 @@
-"""Video and audio playback in a subprocess that holds no keys."""
+"""Plays video and audio in a subprocess, so that decoders never run beside a user's keys.
+
+Start with `playback.play`, the app's side. It sends the user's `messages.PlayerControls` and yields a
+`messages.PlayerState` for each video frame. `server` is the subprocess, which decodes the file with Qt
+Multimedia and plays the sound itself.
+"""

@@ -1,4 +1,7 @@
-"""The app's handle to a media subprocess. The file stays in memory, because it may be a submission."""
+"""The app's handle to a media subprocess.
+
+The file is passed in memory, because it may be a submission, which must not be written to disk unencrypted.
+"""
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable

@@ -34,13 +34,19 @@ from lms_desktop.text.subtitles import Cue, parse_cues
 MAX_WAIT_MS = 100
 """How long a response waits for the next frame."""
 FIRST_FRAME_MS = 3_000
-"""How much of a video may play without a picture. Qt reports no error for a codec that it cannot decode."""
+"""How long a video may play without a picture before its codec is reported as unsupported.
+
+Qt itself reports no error for a codec that it cannot decode.
+"""
 _CONTAINER: Final = re.compile(
     rb"....(ftyp|moov|mdat|wide|free|skip)|\x1aE\xdf\xa3|RIFF|RF64|OggS|fLaC|FLV|ID3|0&\xb2u"
     rb"|\0\0\x01[\xba\xb3]|\0*\xff[\xe0-\xff]|(G.{187}){3}",
     re.DOTALL,
 )
-"""FFmpeg also opens playlists and hundreds of rare formats, whatever the file's name."""
+"""The file signatures of the common containers that may be played.
+
+Without this check FFmpeg would also open playlists and hundreds of rare formats, whatever the file's name.
+"""
 _ENVIRONMENT: Final = {
     "QT_MEDIA_BACKEND": "ffmpeg",
     "QT_FFMPEG_PROTOCOL_WHITELIST": "none",  # a file must not name other files or URLs
@@ -81,7 +87,7 @@ class MediaDecoder:
         )
 
     def _use_default_device(self) -> None:
-        """Follow the system's choice, such as headphones that were just plugged in."""
+        """Send sound to the system's default output, such as headphones that were just plugged in."""
         device = QMediaDevices.defaultAudioOutput()
         if not device.isNull():
             self._audio.setDevice(device)
@@ -165,7 +171,11 @@ class MediaDecoder:
 
 
 def _to_image(frame: QVideoFrame) -> QImage:
-    """Without a GPU, Qt cannot convert the 10-bit frames that phones record. HDR is not tone mapped."""
+    """Convert a video frame to an image. HDR is not tone mapped.
+
+    The 10-bit frames that phones record are first reduced to 8 bits, because Qt cannot convert them without a
+    GPU.
+    """
     if frame.pixelFormat() == QVideoFrameFormat.PixelFormat.Format_YUV420P10:
         frame = _reduce_to_8_bits(frame)
     return frame.toImage()

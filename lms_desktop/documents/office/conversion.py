@@ -26,7 +26,7 @@ class OfficeError(Exception):
 
 
 class ConversionRequest(msgspec.Struct):
-    """One attempt. The engine "inspect" makes no PDF.
+    """A request to convert a document with one engine. "inspect" only reports hidden content.
 
     Attributes:
         folder: LibreOffice's working directory, or "" if it must not be used.

@@ -34,20 +34,27 @@ _SKIPPED: Final = ("covered-table-cell", "tracked-changes", "forms", "number")
 
 
 class OdfHtml(NamedTuple):
-    """`html` is "" if the clipboard's other formats are as good. `notes` are localised sentences."""
+    """The result of `odf_to_html`.
+
+    Attributes:
+        html: Empty if the caller should use the clipboard's own HTML or picture instead.
+        notes: Localised warnings about content that was lost or moved.
+    """
 
     html: str = ""
     notes: tuple[str, ...] = ()
 
 
 def odf_to_html(data: bytes, *, has_picture: bool = False) -> OdfHtml:
-    """Convert a formula, or a text that has drawings, lists or symbols. Blocking.
+    """Convert the OpenDocument package that LibreOffice puts on the clipboard to HTML. Blocking.
 
-    Pictures become `data:` URLs.
+    Only a formula, or a text with drawings, lists or symbols, is converted. For anything else the clipboard's
+    other formats are as good, and the result is empty. Pictures become `data:` URLs.
 
     Args:
         data: The package. If it is damaged or too large, that is reported in the notes.
-        has_picture: The clipboard has a picture of the selection, which only a formula improves on.
+        has_picture: Whether the clipboard also has a picture of the selection. If so, only a formula is
+            converted.
     """
     try:
         archive = zipfile.ZipFile(io.BytesIO(data))
@@ -72,7 +79,10 @@ def odf_to_html(data: bytes, *, has_picture: bool = False) -> OdfHtml:
 
 
 def _needs_package(body: Element) -> bool:
-    """Writer's HTML also misnumbers lists that continue, and can omit the font of a symbol."""
+    """Return whether the text has drawings, lists or symbols, which Writer's own HTML gets wrong.
+
+    That HTML omits drawings, misnumbers continued lists and can lose the font of a symbol.
+    """
     if next(body.iter(f"{_DRAWING}*", "{*}list"), None) is not None:
         return True
     return any(map(PRIVATE_USE.search, body.itertext()))
@@ -150,7 +160,11 @@ class _HtmlWriter:
         return [line for line in _LINES if self._property(element, f"text-{line}-style") not in ("", "none")]
 
     def _text(self, text: str | None, parent: Element) -> str:
-        """Style each piece on its own: unlike in CSS, a span can remove its paragraph's underline."""
+        """Return a piece of text as a span with its complete style.
+
+        Styles are not left to inheritance, because an OpenDocument span can remove its paragraph's underline
+        and a CSS span cannot.
+        """
         if not text:
             return ""
         css = {name: self._property(parent, name) for name in _CSS_NAMES}
@@ -163,7 +177,11 @@ class _HtmlWriter:
         return f'<span style="{escape(style)}">{escape(text)}</span>'
 
     def _spaces(self, count: int, element: Element) -> str:
-        """Keep lines to write on and the indentation of code. Other spaces were for the page's layout."""
+        """Return the HTML for a run of `count` spaces.
+
+        Underlined spaces (a blank to write on) and spaces in code are kept. Other runs only served the page's
+        layout, and become one space.
+        """
         is_kept = self._lines(element) or MONOSPACE_FONT.search(self._font(element))
         return self._text("\xa0" * count, element) if is_kept else " "
 
@@ -211,7 +229,7 @@ class _HtmlWriter:
         return html + closing
 
     def _anchored(self, drawing: Element) -> str:
-        """Return what is part of the line, and put anything else after its paragraph."""
+        """Return an inline drawing's HTML, or queue a floating one after its paragraph and return ""."""
         html = self._drawing(drawing)
         if attribute(drawing, "anchor-type") == "as-char" and "<p>" not in html:
             return html

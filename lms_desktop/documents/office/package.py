@@ -1,4 +1,6 @@
-"""Opens an office document's ZIP package and removes what must be neither previewed nor quoted.
+"""Opens an office document's ZIP package and removes hidden content, such as notes and comments.
+
+Hidden content must not appear in a preview or be quoted by the tutor.
 
 Converters disagree about hidden content, so they only ever see the cleaned copy. The uploaded file is not
 changed. See ECMA-376 part 1 and OpenDocument 1.3 part 3 for the elements.

@@ -1,4 +1,7 @@
-"""Reads the layout text of an office document from its XML, which has the structure that its PDF lacks."""
+"""Extracts an office document's text from its XML, in the format of `documents.text.layout`.
+
+The XML still has the structure, such as lists and tables, that is lost in the PDF preview.
+"""
 
 import datetime
 import io

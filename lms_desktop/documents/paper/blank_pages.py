@@ -12,14 +12,20 @@ from lms_desktop.documents.paper.corner_codes import find_mirrored_code
 from lms_desktop.documents.paper.ink import measure_ink, measure_noise
 
 _COARSE_SIDE: Final = 800
-"""Pixels along a page: about 70 dpi, which averages out noise and keeps pencil strokes."""
+"""The longer side, in pixels, to which a page is reduced before looking for ink.
+
+This is about 70 dpi, which averages out noise and keeps pencil strokes.
+"""
 _MAX_DUST_PIXELS: Final = 12
-"""At that resolution."""
+"""The most dark pixels that a blank page may have, at the resolution of `_COARSE_SIDE`."""
 _MIN_INK: Final = 0.04
 _MAX_SHOW_THROUGH: Final = 0.16
-"""More ink than this could hide light pencil."""
+"""The darkest that print from the sheet's other side may look (0 to 1) on a page that counts as blank.
+
+Darker show-through could hide light pencil.
+"""
 _TOLERANCE: Final = 1.1
-"""How much darker or sharper than a corner code other print can look through the paper."""
+"""The factor by which other print showing through the paper may be darker or sharper than a QR code."""
 
 
 def is_blank(grey: Image.Image) -> bool:
@@ -44,9 +50,10 @@ def is_blank(grey: Image.Image) -> bool:
 
 
 def _only_shows_through(grey: Image.Image, max_dust: int) -> bool:
-    """Return whether there is a faint mirrored corner code, and nothing that is darker or sharper.
+    """Return whether everything on the page is print that shows through from the other side.
 
-    The code is solid black, so it measures how much this paper weakens and blurs what is on its other side.
+    That is the case if the page has a faint, mirrored QR code and nothing darker or sharper. The code is
+    printed in solid black, so it shows the most that can come through this paper.
     """
     smooth = grey.filter(ImageFilter.BoxBlur(0.5))
     ink = measure_ink(smooth, 81)
@@ -68,5 +75,5 @@ def _only_shows_through(grey: Image.Image, max_dust: int) -> bool:
 
 
 def _noise(ink: np.ndarray) -> float:
-    """Return the paper's standard deviation, which rounding to 256 levels keeps from being zero."""
+    """Return the standard deviation of the bare paper, but at least half a grey level."""
     return max(float(measure_noise(ink[::4, ::4].ravel())), 0.5 / 255)

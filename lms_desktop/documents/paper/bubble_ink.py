@@ -1,6 +1,8 @@
-"""Finds the printed rings on a straightened page, and measures the ink in and around each.
+"""Finds the answer bubbles on a straightened scan, and measures the ink in and around each.
 
-Distances are in radii of a ring. Nothing else is printed within 1.85 radii of its centre.
+A ring is the printed outline of a bubble, and a group is the bubbles of one answer. Distances are in ring
+radii. Nothing else is printed within 1.85 radii of a ring's centre, so ink in that clear zone is the
+student's.
 """
 
 from collections.abc import Sequence
@@ -13,15 +15,18 @@ from lms_desktop.assessment.paper.layout import BubbleGroup
 from lms_desktop.documents.paper.ink import measure_ink, measure_noise, remove_specks
 
 _RADIUS: Final = 8
-"""Pixels. The page is scaled to this."""
+"""The radius of a bubble in pixels. The scan is resized so that bubbles have this radius."""
 _HALF: Final = 15
 """Pixels from the centre of a bubble's patch to its edge."""
 _MAX_REACH: Final = 10
 _MAX_SHIFT: Final = 36
-"""How many pixels bent paper can move a group: relative to the nearest one, and in all."""
+"""The most pixels by which bent paper can move a group of bubbles from its printed position.
+
+`_MAX_REACH` limits how far a group's shift can differ from that of the nearest group.
+"""
 _SECTORS: Final = 12
 _STROKE_INK: Final = 0.15
-"""Lighter pixels may be print on the other side of the sheet."""
+"""The least ink (0 to 1) that counts as a stroke. Lighter pixels may be print on the sheet's other side."""
 
 _Y, _X = np.mgrid[-_HALF : _HALF + 1, -_HALF : _HALF + 1]
 _DISTANCE: Final = np.hypot(_X, _Y) / _RADIUS
@@ -39,9 +44,10 @@ def _rim_weights() -> np.ndarray:
 
 
 def _ray_weights() -> np.ndarray:
-    """Return weights of shape (pixels, stars, 8) that average the rays of stars inside a ring.
+    """Return weights of shape (pixels, stars, 8), for detecting an X drawn in a bubble.
 
-    The stars differ a little in centre and angle. Their odd rays are the diagonals.
+    A star is eight rays from near the bubble's centre, and the weights average the ink along each ray. The
+    odd rays are the diagonals, where the arms of an X lie. The stars differ slightly in centre and angle.
     """
     centres = np.array([x + 1j * y for x in (-1, 0, 1) for y in (-1, 0, 1)])
     angles = np.radians([-12, 0, 12])[:, None] + np.arange(8) * np.pi / 4
@@ -88,7 +94,10 @@ class BubbleInk(NamedTuple):
 def measure_bubbles(
     page: Image.Image, groups: Sequence[BubbleGroup], pixels_per_unit: float, gain: float
 ) -> list[BubbleInk]:
-    """Measure each group of a straightened page, whose rings have one radius. Ink is multiplied by `gain`."""
+    """Return the ink measurements of each group of bubbles on a straightened page.
+
+    All bubbles must have the same radius. Ink values are multiplied by `gain`, to compensate for a pale scan.
+    """
     ink, centres = _ink_around(page, groups, pixels_per_unit)
     rings = _follow_rings(_ring_scores(ink), centres)
     measured = _measure(gain * _patches(ink, np.concatenate(rings), _HALF))
@@ -165,7 +174,10 @@ def _distances(points: np.ndarray) -> np.ndarray:
 
 
 def _refine(scores: np.ndarray, centres: np.ndarray) -> np.ndarray:
-    """Move each bubble onto its own ring. The wider the group, the more the paper can bend within it."""
+    """Return a group's bubble centres, each moved to the best-matching printed ring nearby.
+
+    The search reaches further in a wide group, because the paper can bend more within it.
+    """
     slack = min(1 + int(np.ptp(centres, axis=0).max()) // (15 * _RADIUS), _RADIUS // 2)
     refined: np.ndarray = centres + [_peak(patch) for patch in _patches(scores, centres, slack)]
     return refined

@@ -15,24 +15,27 @@ from lms_desktop.assessment.paper.readings import BubbleReading
 from lms_desktop.documents.paper.bubble_ink import BubbleInk, measure_bubbles
 
 _USUAL_CONTRAST: Final = 0.8
-"""The ink of black print in a good scan, which the other values assume."""
+"""How dark black print is in a good scan, from 0 to 1. The thresholds below assume this contrast."""
 _TRACE: Final = 0.09
 """The least darkness that may be a mark."""
 _RIM_TRACE: Final = 0.05
 _MIN_INK: Final = 0.07
 """The least mean ink of a clear mark: a fine tick."""
 _MIN_DARKNESS: Final = 0.27
-"""Lighter marks look like erasures, or like print on the other side, even if the page has no others."""
+"""The least darkness of a clear mark, however lightly the student writes.
+
+A lighter mark could be an erasure, or print on the other side of the sheet.
+"""
 _MIN_RING: Final = 0.8
-"""With less of its ring, a bubble may be torn, covered or somewhere else."""
+"""The share of a bubble's printed outline that must be found. With less, it may be torn, covered or moved."""
 _MIN_CROSS: Final = 0.09
-"""The least contrast of an X on shading. The texture of the shading itself stays below it."""
+"""The least contrast at which an X over a shaded bubble is detected. Shading alone stays below this."""
 _MIN_MARKS: Final = 3
-"""How many marks show a student's habit."""
+"""The fewest marks on a page from which the student's usual way of marking is estimated."""
 
 
 class _Habit(NamedTuple):
-    """The ranges of `BubbleInk` values that are a clear mark on this page."""
+    """How this student marks bubbles: the ranges of `BubbleInk` values that count as a clear mark."""
 
     min_inside: float
     max_inside: float
@@ -54,7 +57,7 @@ def read_bubbles(
     is_bilevel: bool,
     contrast: float = 1,
 ) -> tuple[BubbleReading, ...]:
-    """Return a reading for each group of a straightened page.
+    """Return, for each group of bubbles on a straightened page, which are marked and whether to review it.
 
     Args:
         pixels_per_unit: The image's scale, relative to the groups' coordinates.
@@ -134,10 +137,10 @@ def _is_clearly_empty(ink: BubbleInk, marked: np.ndarray, is_single: bool) -> np
 
 
 def _may_have_slipped(inks: Sequence[BubbleInk]) -> bool:
-    """Return whether bent or folded paper may have put questions where their neighbours should be.
+    """Return whether bent or folded paper may have shifted rows of bubbles onto their neighbours' places.
 
-    In a grid, that shows only at its edge, as a question that lacks a ring and has no clean one. Bold print
-    can resemble a ring that was scribbled on.
+    Inside a grid, such a shift is invisible. It shows only at the edge, as a question with a missing ring and
+    no cleanly printed ring. Rings with strokes around them do not count, because bold text can resemble them.
     """
     for ink in inks:
         has_ring = ink.ring > _MIN_RING

@@ -1,4 +1,4 @@
-"""Finds a page's corner codes in a scan, and from them the mapping from the printed page to the scan."""
+"""Finds the QR codes in the corners of a scanned page, and fits a mapping from the print to the scan."""
 
 from collections.abc import Iterator, Sequence
 from typing import Any, Final, NamedTuple
@@ -14,7 +14,7 @@ from lms_desktop.documents.paper.ink import measure_ink
 CORNERS: Final = 4
 _FORMATS: Final = zxingcpp.BarcodeFormats(zxingcpp.BarcodeFormat.QRCode)
 _MIN_CONTRAST: Final = 0.35
-"""A fainter mirrored code is on the other side of the sheet."""
+"""A mirrored QR code with less contrast than this is showing through from the other side of the sheet."""
 _MAX_PIXELS_TO_ENLARGE: Final = 5_000_000
 _MAX_ERROR: Final = 0.12
 """How far a code's corners may be from where the mapping puts them, as a share of its side."""
@@ -41,7 +41,8 @@ class PageLocation(NamedTuple):
 
     Attributes:
         homography: Shape (3, 3). Maps the layout's coordinates to pixels.
-        is_confirmed: Several codes agree on it. With fewer than three, it ignores perspective.
+        is_confirmed: Whether at least two corner codes fit the mapping closely. A mapping from fewer than
+            three codes ignores perspective.
     """
 
     homography: np.ndarray
@@ -53,7 +54,7 @@ class PageLocation(NamedTuple):
 
 
 def find_codes(grey: Image.Image) -> list[FoundCode]:
-    """Return our codes in an "L" image. Slower searches are tried only while some are missing."""
+    """Return the corner codes in a greyscale image. Slower searches run only while codes are missing."""
     found = _search(grey, CORNERS - 1)
     if len(found) != CORNERS - 1 or len({code.corner for code in found}) != len(found):
         return found
@@ -71,7 +72,10 @@ def find_codes(grey: Image.Image) -> list[FoundCode]:
 
 
 def find_mirrored_code(ink: np.ndarray) -> FoundCode | None:
-    """Return a code that is seen from behind, however faint, in the result of `measure_ink`."""
+    """Return a QR code that shows through from the back of the sheet, however faintly, or None.
+
+    `ink` is a result of `measure_ink`.
+    """
     darkest = max(np.percentile(ink[::4, ::4], 99.7), 0.01)  # the codes' black is 2% of a page
     image = _to_grey(ink / darkest).filter(ImageFilter.BoxBlur(1))
     return next(filter(_is_mirrored, _decode(image, zxingcpp.Binarizer.LocalAverage, 1)), None)
@@ -92,7 +96,7 @@ def locate_page(codes: Sequence[FoundCode], page: PrintedPage) -> PageLocation:
 
 
 def measure_contrast(code: FoundCode, grey: Image.Image) -> float:
-    """Return the share of light that the code's black print seems to absorb."""
+    """Return how dark a QR code's black print is relative to the paper, from 0 (invisible) to 1."""
     pixels = np.asarray(grey.crop((*code.outline.min(0), *code.outline.max(0))))
     dark, light = np.percentile(pixels, (10, 90))
     return float(1 - dark / max(light, 1))
@@ -143,7 +147,10 @@ def _decode(image: Image.Image, binarizer: zxingcpp.Binarizer, scale: float) -> 
 
 
 def _is_transposed(barcode: zxingcpp.Barcode) -> bool:
-    """zxing-cpp exchanges two corners of a mirrored code without saying so. Compare it with the original."""
+    """Return whether a QR code was read mirrored, by comparing its modules with a regenerated code.
+
+    zxing-cpp decodes a mirrored code, but swaps two of its corners without saying so.
+    """
     seen = np.asarray(barcode.to_image(scale=1, add_quiet_zones=False)) == 0
     details: Any = barcode.extra
     original = segno.make_qr(
@@ -167,7 +174,11 @@ def _shows_through(code: FoundCode, grey: Image.Image) -> bool:
 
 
 def _fit_homography(source: np.ndarray, target: np.ndarray) -> np.ndarray:
-    """The direct linear transformation (Hartley and Zisserman, 2004, section 4.1), with the last entry 1."""
+    """Fit the 3×3 perspective transform from `source` points to `target` points, by least squares.
+
+    This is the direct linear transformation (Hartley and Zisserman, 2004, section 4.1) with the last entry
+    fixed at 1.
+    """
     rows = []
     for (x, y), (u, v) in zip(source, target, strict=True):
         rows.append([x, y, 1, 0, 0, 0, -u * x, -u * y])
@@ -177,7 +188,10 @@ def _fit_homography(source: np.ndarray, target: np.ndarray) -> np.ndarray:
 
 
 def _fit_similarity(source: np.ndarray, target: np.ndarray, is_mirrored: bool) -> np.ndarray:
-    """Fit a rotation, a scale and a translation, as a straight line through complex numbers."""
+    """Return the 3×3 matrix of the rotation, scale and translation that best map `source` to `target`.
+
+    With points as complex numbers, this is the linear fit `target = factor * source + offset`.
+    """
     sign = -1 if is_mirrored else 1
     factor, offset = np.polyfit(source @ (1, sign * 1j), target @ (1, 1j), 1)
     return np.array(

@@ -6,11 +6,11 @@ import numpy as np
 from PIL import Image, ImageFilter
 
 _STREAK_WINDOW: Final = 15
-"""Pixels. Streaks are up to half as wide."""
+"""The width in pixels over which brightness is compared to find scanner streaks up to half as wide."""
 _STREAK_CONTRAST: Final = 12
-"""Grey levels."""
+"""How many grey levels darker than its surroundings a row or column must be to count as a streak."""
 _BAND_WIDTH: Final = 3
-"""Pixels. Narrower lines may be handwriting."""
+"""The least width in pixels of a fold's or printer's band. Narrower lines may be handwriting."""
 _MAX_BAND_INK: Final = 0.25
 
 
@@ -58,7 +58,7 @@ def remove_specks(ink: np.ndarray) -> np.ndarray:
 def remove_streaks(grey: Image.Image) -> Image.Image:
     """Paint over the lines that dirt in a sheet feeder leaves. Return `grey` itself if there are none.
 
-    Unlike print or handwriting, they follow a row or a column of pixels from one edge to the other.
+    Unlike print or handwriting, these streaks follow a row or a column of pixels from one edge to the other.
     """
     pixels = np.asarray(grey)
     columns = _clean_columns(pixels)
@@ -81,7 +81,7 @@ def _clean_columns(pixels: np.ndarray) -> np.ndarray:
 
 
 def _close(pixels: np.ndarray, height: int, width: int) -> np.ndarray:
-    """Brighten whatever is dark and cannot hold a rectangle of this odd size."""
+    """Apply a morphological closing: erase dark areas too small to hold a rectangle of this odd size."""
     for extreme in (np.maximum, np.minimum):
         padded = np.pad(pixels, ((height // 2,), (width // 2,)), "edge")
         pixels = _running_extreme(_running_extreme(padded, height, extreme).T, width, extreme).T

@@ -33,7 +33,7 @@ from lms_desktop.documents.paper.scan_formats import (
 from lms_desktop.documents.paper.scan_messages import ReadPageResult
 
 PIXELS_PER_UNIT: Final = 150 / 720
-"""150 dpi, in the layout's tenths of a point."""
+"""The scale of a straightened page: 150 dpi, as pixels per layout unit (a tenth of a point)."""
 
 
 class _SearchedPage(NamedTuple):
@@ -46,7 +46,10 @@ class _SearchedPage(NamedTuple):
 def read_scanned_page(
     scan: PdfScan | ImageScan, index: int, layouts: Sequence[PrintLayout]
 ) -> ReadPageResult:
-    """Read a 0-based page. The decoder's errors propagate."""
+    """Identify and straighten the page at a 0-based index, and read its bubbles.
+
+    The decoder's errors propagate.
+    """
     searched = _search(scan.decode(index, PAGE_PIXELS))
     if layouts and searched.decoded.is_reduced and _needs_detail(searched):
         detailed = _search(scan.decode(index, DETAIL_PIXELS))
@@ -70,7 +73,10 @@ def _search(decoded: DecodedPage) -> _SearchedPage:
 
 
 def _needs_detail(searched: _SearchedPage) -> bool:
-    """Return whether codes are missing, or the page is a small part of a photo."""
+    """Return whether to decode the page again at a higher resolution.
+
+    That helps if corner codes were not found, or if the page is a small part of a photo.
+    """
     if len(searched.codes) < CORNERS - 1:
         return not searched.is_blank
     centres = np.array([code.outline.mean(0) for code in searched.codes])

@@ -1,4 +1,6 @@
-"""Makes the PDFs and the layout of a print run, in a limited subprocess. It needs no school.
+"""Makes the PDFs of a paper test and records their layout, in a resource-limited subprocess.
+
+It works from its arguments alone, without a node or a signed-in user.
 
 To cancel, cancel the task that awaits `print_quiz` or `print_pdf`. That ends the subprocess.
 """
@@ -19,9 +21,12 @@ from lms_desktop.locales import NO_LOCALE, Locale
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
 
 PRINT_LIMITS: Final = ResourceLimits(seconds=120.0, memory=1_500_000_000)
-"""Per step. The first copy takes longest, because the others reuse its formulas and pictures."""
+"""The limits for each step of a print job, such as drawing one student's copy.
+
+The first copy takes longest, because the others reuse its formulas and pictures.
+"""
 MAX_PDF_BYTES: Final = 100_000_000
-"""Of the teacher's own PDF."""
+"""The largest PDF that a teacher can supply to be printed as a test."""
 
 PageSize = Literal["A4", "Letter"]
 A4: Final[PageSize] = "A4"
@@ -49,10 +54,10 @@ class PrintOptions(msgspec.Struct, frozen=True):
 
 
 class CopyToPrint(msgspec.Struct, frozen=True):
-    """One copy.
+    """One copy of a test to print.
 
     Attributes:
-        name: The student's, or "" for a spare, which has a line to write it on.
+        name: The student's name, or "" for a spare copy, which has a blank line for the name.
         seed: For `QuizContent.draw`. It is ignored for the teacher's own PDF.
     """
 
@@ -79,7 +84,10 @@ class PrintedTest(msgspec.Struct, frozen=True, tag=True):
 
 
 class PrintJob(msgspec.Struct, frozen=True):
-    """The first request to the subprocess. The later ones are empty, and each asks for one more step."""
+    """Describes what to print. This is the first request to the print subprocess.
+
+    Each later request is empty, and asks the subprocess for one more step of the job.
+    """
 
     run: str
     language: str
@@ -92,7 +100,7 @@ class PrintJob(msgspec.Struct, frozen=True):
 
 
 class PrintStep(msgspec.Struct, frozen=True, tag=True):
-    """The response while there is more to do."""
+    """The print subprocess's progress report, sent after each step until the job is finished."""
 
     done: int
     total: int
@@ -118,10 +126,10 @@ async def print_quiz(
     instructions: str = "",
     locale: Locale = NO_LOCALE,
 ) -> PrintedTest:
-    """Print each copy's own draw of a quiz, and the answer key, in the user's language.
+    """Make the PDFs of a quiz on paper and its answer key, with labels in the user's language.
 
-    Questions are numbered from 1 in the order of the draw. Text-only items have no number.
-    `instructions` is Markdown, and is printed above the first question. `locale` is the course's.
+    Each copy gets the questions that its seed draws, numbered from 1. Text-only items have no number.
+    `instructions` is Markdown, and is printed above the first question. `locale` is the course's locale.
 
     Raises:
         PrintError: There are no copies, or too many copies or pages, or the subprocess exceeded its limits.

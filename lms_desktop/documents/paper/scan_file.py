@@ -57,7 +57,7 @@ class ScannedPage:
     Attributes:
         image: A JPEG. If `PageReading.is_straightened`, it is exactly the printed page, at 150 dpi.
             Otherwise it is the whole scan, in about as many pixels.
-        thumbnail: A JPEG of the same, at most 320 pixels on each side.
+        thumbnail: A JPEG of the same image, at most 320 pixels on each side.
         digest: See `ScanFile.digest`.
     """
 
@@ -80,7 +80,7 @@ class ScanFile:
         self._sent_layouts: tuple[PrintLayout, ...] = ()
 
     def open(self) -> int:
-        """Return the number of pages.
+        """Start the subprocess, send it the file and return the number of pages.
 
         Raises:
             UserFacingError: The file is damaged, password-protected, of another type or too large.

@@ -18,14 +18,14 @@ from lms_desktop.documents.preview.image_render import open_image
 from lms_desktop.documents.preview.messages import PreviewError
 
 PAGE_PIXELS: Final = 2_200_000
-"""A4 at 150 dpi."""
+"""The number of pixels at which a page is normally decoded: A4 at 150 dpi."""
 DETAIL_PIXELS: Final = 9_000_000
-"""A4 at 300 dpi."""
+"""The number of pixels for a second attempt at a page that needs more detail: A4 at 300 dpi."""
 _MAX_DECODED_PIXELS: Final = 17_000_000
 _SAMPLE_PIXELS: Final = 100_000
 _BILEVEL_FILTERS: Final = frozenset({"CCITTFaxDecode", "JBIG2Decode"})
 _PAGES_PER_OPENING: Final = 25
-"""PDFium keeps each stream that it has read until the document is closed."""
+"""A PDF is reopened after this many pages, because PDFium keeps what it has read in memory until then."""
 
 
 class DecodedPage(NamedTuple):
@@ -74,7 +74,10 @@ class PdfScan:
         return DecodedPage(image, is_bilevel, source_pixels > 1.5 * pixels)
 
     def _require_intact(self, parts: list[pypdfium2.PdfImage]) -> None:
-        """PDFium silently leaves out an image that is damaged or missing. That page is not blank."""
+        """Raise `PdfiumError` if a page rendered white only because its images are damaged or missing.
+
+        PDFium silently leaves such images out, and the page must not be mistaken for a blank one.
+        """
         for part in parts:
             part.get_bitmap()
         if not parts and not raw.FPDF_DocumentHasValidCrossReferenceTable(self._document):
@@ -122,7 +125,10 @@ def shrink_to(
 
 
 def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
-    """Return the JPEG that fills a page, if it has nothing else. That is four times faster than rendering."""
+    """Return the page's image if the page is just one full-size JPEG, and otherwise None.
+
+    Decoding that image directly is four times faster than rendering the page.
+    """
     if raw.FPDFPage_CountObjects(page) != 1 or raw.FPDFPage_GetAnnotCount(page):
         return None
     part = next(page.get_objects())
@@ -139,7 +145,10 @@ def _sole_jpeg(page: pypdfium2.PdfPage) -> Image.Image | None:
 
 
 def _with_square_pixels(image: Image.Image) -> Image.Image:
-    """Repeat the rows of a fax, whose standard resolution is 204 by 98 dpi (ITU-T T.4)."""
+    """Stretch a fax image vertically so that its pixels are square. Other images are unchanged.
+
+    The standard fax resolution is 204 by 98 dpi (ITU-T T.4).
+    """
     across, down = image.info.get("dpi", (1, 1))
     if not 1.5 * down < across < 3 * down:
         return image
@@ -159,7 +168,10 @@ def _has_colour(sample: Image.Image) -> bool:
 
 
 def _is_bilevel(sample: Image.Image) -> bool:
-    """Return whether pixels that were sampled without smoothing lack the greys at the edges of print."""
+    """Return whether a scan is pure black and white, judging by the lack of grey at the edges of print.
+
+    `sample` must have been resized without smoothing, which would add greys.
+    """
     levels = np.asarray(sample.convert("L"))
     is_black = levels < 48
     is_grey = ~is_black & (levels < 208)

@@ -35,7 +35,10 @@ def main() -> int:
 
 
 class ScanServer:
-    """Holds one file. It imports numpy and the decoders only when it opens that, since crops need neither."""
+    """Answers the requests of the scan subprocess, for at most one scanned file.
+
+    The scan decoders are imported only when a file is opened, because composing a PDF does not need them.
+    """
 
     def __init__(self) -> None:
         self._file = io.BytesIO()

@@ -46,8 +46,8 @@ class AttachedImage(_Record, frozen=True):
     """An image that the view loads.
 
     Attributes:
-        path: Of an attachment, relative to the document, or the URL of a stored image.
-        width: In pixels, or 0 for its own.
+        path: An attachment's path relative to the document, or the URL of a stored image.
+        width: The display width in pixels, or 0 for the image's natural width.
     """
 
     path: str

@@ -34,7 +34,7 @@ IDLE_TIMEOUT_S: Final = 60.0
 MAX_IMAGE_SIDE: Final = 1_000  # pixels
 PIXELS_PER_POINT: Final = 96 / 72
 SECRET_PAGES_LIMITS: Final = ResourceLimits(seconds=300.0, memory=PREVIEW_LIMITS.memory)
-"""Long enough for a whole school's invitations."""
+"""The limits for laying out a PDF that contains secrets, such as the invitations of a whole school."""
 
 
 class _SharedProcess:
@@ -70,7 +70,8 @@ async def _request(request: PreviewRequest, response_type: Any) -> Any:
 async def render_block_pages(request: BlockPagesRequest, *, is_secret: bool = False) -> BlockPages:
     """Lay out rich text as a PDF. Raises `ResourceLimitError` if the subprocess fails.
 
-    With `is_secret`, it uses a new subprocess, which has opened nobody's files and ends at once.
+    With `is_secret`, the text goes to a new subprocess that ends afterwards, instead of the shared one, which
+    also handles other people's untrusted content.
     """
     if not is_secret:
         pages: BlockPages = await _request(request, BlockPages)
@@ -109,7 +110,7 @@ async def render_scan(data: bytes, max_side: int) -> ImageOutput | None:
 
 
 async def _render_svg(data: bytes) -> ImageOutput | None:
-    """On its own, an SVG file would be opened as source code."""
+    """Rasterise an SVG file by wrapping it in an HTML page. A bare SVG would be previewed as source code."""
     page = b'<img src="data:image/svg+xml;base64,%s">' % base64.b64encode(data)
     document, opened = await open_file(page, "image.html")
     document.close()

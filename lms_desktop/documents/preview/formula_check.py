@@ -34,7 +34,7 @@ def formula_notes(html: str) -> list[str]:
 def formula_problems(html: str) -> Iterator[str]:
     """Yield a message for each distinct formula in rendered Markdown that is invalid or not supported.
 
-    It does not draw them, so it cannot tell whether a computer has a font for every script.
+    The formulas are only parsed, not drawn, so characters that no installed font has are not detected.
     """
     if "math" not in html:
         return

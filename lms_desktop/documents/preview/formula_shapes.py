@@ -22,7 +22,7 @@ _NUMBER: Final = re.compile(r"-?\d*\.?\d+(?:e-?\d+)?")
 
 
 def shapes(element: Element) -> list[QPainterPath]:
-    """Return the outlines to fill, in the coordinates of the element's parent.
+    """Return the outlines to fill for an SVG element and its children, in its parent's coordinates.
 
     Raises:
         FormulaError: It has an error message, an unknown shape, or a character that no font has.
@@ -51,14 +51,14 @@ def view_box(svg: Element) -> QRectF:
 
 
 def text_font() -> QFont:
-    """Return the font for scripts that MathJax's font lacks. Qt falls back to the system's fonts."""
+    """Return the font for characters that MathJax's font lacks. Qt falls back to the system's fonts."""
     font = QFont(TEXT_FONTS)
     font.setPixelSize(_TEXT_SIZE)
     return font
 
 
 def text_outline(text: str) -> QPainterPath:
-    """Shape text, starting at the left end of its baseline."""
+    """Return the outline of a text's glyphs, with the origin at the left end of the baseline."""
     outline = QPainterPath()
     outline.setFillRule(Qt.FillRule.WindingFill)
     outline.addText(0, 0, text_font(), text)

@@ -64,7 +64,12 @@ def _measure_text(text: str) -> str:
 
 
 def paint_formula(svg: Element, font_px: int) -> FormulaImage:
-    """Paint a result of `lay_out_formula`. Raises like `shapes`, also if it is longer than `MAX_SIDE`."""
+    """Rasterise the SVG from `lay_out_formula` at up to `font_px` pixels per em.
+
+    Raises:
+        FormulaError: A part cannot be drawn, or the formula is wider or taller than `MAX_SIDE`.
+        ValueError: A length in the SVG is not a number.
+    """
     outlines = [outline for child in svg for outline in shapes(child)]
     box = view_box(svg)
     for outline in outlines:  # overlapping and smashed parts lie outside of it

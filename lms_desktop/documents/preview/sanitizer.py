@@ -141,7 +141,7 @@ class _Sanitizer:
         return f"{caption}<{tag}{_attributes(element)}>{content}</{tag}>"
 
     def _replace(self, element: Any) -> str | None:
-        """Return the output for an element whose children are not copied, or None for any other."""
+        """Return the HTML that replaces a code block, formula, image or media element, or None for others."""
         match element.tag:
             case "pre":
                 for line_break in element.iter("br"):
@@ -195,7 +195,7 @@ class _Sanitizer:
         return output + escape(text[position:])
 
     def _take(self, text: str) -> str:
-        """Return as much of `text` as the limit still allows."""
+        """Charge `text` to the document's character budget, and return the part that still fits."""
         allowed = text[: max(self._chars_left, 0)]
         self._chars_left -= len(text)
         return allowed

@@ -44,7 +44,10 @@ def repair_words(handle: Any, text: str) -> str:
 
 
 def _order_letters(handle: Any, word: re.Match[str]) -> str:
-    """Sort a word's letters from right to left. Those of a ligature share one position."""
+    """Return an Arabic word with its letters in reading order, judged by their positions on the page.
+
+    The letters of a ligature share one position, so they are ordered separately.
+    """
     letters = _ARABIC_LETTER.finditer(word.string, *word.span())
     edges = {letter: _extent(handle, letter.start()).right for letter in letters}
     ordered = []

@@ -92,7 +92,11 @@ def _merge_root(glyphs: list[Glyph], near: Sequence[Glyph], bar: _Bar) -> list[G
 
 
 def _is_radical_sign(glyph: Glyph, bar: _Bar) -> bool:
-    """TeX's signs often have no Unicode value, but no other character hangs from the start of a line."""
+    """Return whether a glyph is the root sign (√) that leads to `bar`.
+
+    TeX's root signs often have no Unicode value, so a glyph that hangs from the left end of the bar also
+    counts.
+    """
     hangs = 0 <= bar.height - glyph.baseline < _HANGING_DEPTH * glyph.size
     return (hangs or glyph.char == _RADICAL) and abs(glyph.right - bar.left) < WORD_GAP * glyph.size
 
@@ -162,7 +166,11 @@ def _is_centred(row: Sequence[Glyph], bar: _Bar, size: float) -> bool:
 
 
 def _is_tight(top: Sequence[Glyph], bottom: Sequence[Glyph], bar: _Bar, size: float) -> bool:
-    """Return whether the rows are set like a fraction with nothing beside it, not an underline or a table."""
+    """Return whether two rows and a bar look like a standalone fraction, not an underline or a table rule.
+
+    A fraction's bar is barely wider than its text, and lies further below the numerator than an underline
+    would.
+    """
     width = max(row[-1].right - row[0].left for row in (top, bottom))
     is_raised = max(top, key=attrgetter("size")).baseline - bar.height > _UNDERLINE_DEPTH * size
     return is_raised and bar.width - width < _TOLERANCE * size
@@ -182,14 +190,17 @@ def _row_text(row: Sequence[Glyph]) -> str:
 
 
 def _term(glyph: Glyph, row: Sequence[Glyph]) -> str:
-    """Keep the mixed number 1 3/4 from reading 13/4."""
+    """Return a glyph's text, bracketing a fraction that has neighbours so that 1 3/4 does not become 13/4."""
     return f"({glyph.char})" if glyph.is_compound and "/" in glyph.char and len(row) > 1 else glyph.char
 
 
 def _substitute(
     glyphs: list[Glyph], parts: Sequence[Glyph], whole: Glyph, near: Sequence[Glyph]
 ) -> list[Glyph]:
-    """Replace `parts` with `whole`, on the line of the text beside it. PDFium starts a line for each part."""
+    """Return `glyphs` with the `parts` of a fraction or root replaced by the single glyph `whole`.
+
+    `whole` joins the line of the text beside it, whereas PDFium starts a new line for each part.
+    """
     merged = {glyph.index for glyph in parts}
     position = next(position for position, glyph in enumerate(glyphs) if glyph.index in merged)
     whole.space = glyphs[position].space
@@ -219,6 +230,6 @@ def _join_line(whole: Glyph, line: Sequence[Glyph], rest: list[Glyph], position:
 
 
 def _is_beside(whole: Glyph, other: Glyph, max_shift: float) -> bool:
-    """`max_shift` is between their baselines, as a multiple of the font size."""
+    """Return whether two glyphs are horizontal neighbours with baselines within `max_shift` font sizes."""
     gap = max(other.left - whole.right, whole.left - other.right)
     return abs(other.baseline - whole.baseline) < max_shift * whole.size and gap < _MAX_TERM_GAP * whole.size

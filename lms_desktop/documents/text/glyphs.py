@@ -38,7 +38,7 @@ class Glyph:
 
     @property
     def is_compound(self) -> bool:
-        """Whether it is a fraction or a root."""
+        """Whether this glyph stands for a whole fraction or root instead of one character."""
         return len(self.char) > 1
 
 

@@ -17,7 +17,11 @@ CELL_MARK: Final = "\x1f"
 TIME_MARK: Final = "\x1d"
 OUTPUT_MARK: Final = "\x1c"
 LAYOUT_VERSION: Final = 3
-"""Raise it when the same file gives a different text, so that computers read their courses again."""
+"""The version of text extraction.
+
+Increase it whenever the same file would give a different text, so that every computer extracts its courses
+again.
+"""
 TEXT_ATTACHMENT: Final = "lms-desktop-text.json"
 """The file embedded in an office document's PDF preview that holds the layout text of each page."""
 MONOSPACE_FONT: Final = re.compile(
@@ -116,7 +120,10 @@ def _flag_possible_code(lines: Sequence[Line]) -> Iterator[tuple[bool, Line]]:
 
 
 def _is_code(lines: Sequence[Line]) -> bool:
-    """Rule out typewritten prose, equations, and a sentence that happens to start with "if"."""
+    """Return whether a block of candidate lines really is source code.
+
+    This rules out prose in a monospace font, equations, and a sentence that happens to start with "if".
+    """
     punctuated = sum(bool(_CODE_PUNCTUATION.search(line.text)) for line in lines)
     if not punctuated or 4 * punctuated < len(lines):
         return False

@@ -51,7 +51,7 @@ def read_text_document(name: str, text: str) -> str:
 
 
 def _read_cues(cues: list[Cue]) -> Iterator[str]:
-    """Yield the lines of a transcript. Roll-up captions repeat the lines of the previous cue."""
+    """Yield the timed lines of a transcript, without the lines that roll-up captions repeat."""
     previous: list[str] = []
     for cue in cues:
         lines = [" ".join(line.split()) for line in cue.text.splitlines() if line.strip()]
@@ -92,7 +92,11 @@ def hidden_cell_parts(cell: dict[str, Any]) -> set[str]:
 
 
 def _collapsed_cell_parts(cell: dict[str, Any]) -> set[str]:
-    """These often hold solutions, so they are not quoted. They are previewed, as graders must see them."""
+    """Return which of a notebook cell's "source" and "outputs" are collapsed.
+
+    Collapsed parts often hold solutions, so the tutor does not quote them. Previews still show them, because
+    graders must see them.
+    """
     flags = cell.get("metadata", {}).get("jupyter", {})
     return _tagged_parts(cell, "hide") | {
         part for part in ("source", "outputs") if flags.get(f"{part}_hidden")
@@ -104,7 +108,10 @@ def _slide_type(cell: dict[str, Any]) -> str:
 
 
 def _tagged_parts(cell: dict[str, Any], action: str) -> set[str]:
-    """Interpret Jupyter Book's tags, such as "remove-input"."""
+    """Return the parts of a cell ("source", "outputs") that Jupyter Book's tags apply `action` to.
+
+    For example, the tag "remove-input" applies the action "remove" to "source".
+    """
     tags = {tag.replace("_", "-") for tag in cell.get("metadata", {}).get("tags", ())}
     names = {"source": "input", "outputs": "output"}
     return {part for part, name in names.items() if tags & {f"{action}-cell", f"{action}-{name}"}}

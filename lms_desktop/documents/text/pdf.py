@@ -101,7 +101,10 @@ class _LineBuilder:
         return 1 if shift > 0 else -1
 
     def _space_after_script(self, glyph: Glyph) -> str:
-        """PDFium sees a new line where the text returns to its baseline."""
+        """Return the whitespace to put before the glyph that follows a superscript or subscript.
+
+        PDFium reports a false line break where the text returns to its baseline.
+        """
         is_on_baseline = abs(glyph.baseline - self._baseline) < _MIN_SCRIPT_SHIFT * self._size
         if "\n" not in glyph.space or not is_on_baseline:
             return glyph.space

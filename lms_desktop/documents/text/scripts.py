@@ -1,4 +1,6 @@
-"""How the script of a course affects the reading of its files. Scripts are ISO 15924 codes, or "" if unknown.
+"""Chooses the OCR model for a course's writing system, and detects PDFs whose text layer is wrong.
+
+A script here is a writing system, given as an ISO 15924 code, or "" if it is unknown.
 
 A legacy font, such as Kruti Dev, draws Devanagari in place of Latin letters. Its pages look right, but their
 text layer is nonsense. Only OCR can tell such a page from one that is really in English.
@@ -39,7 +41,7 @@ def is_supported(script: str) -> bool:
 
 
 def ocr_model_name(script: str) -> str:
-    """Return the name of a file in resources/tutor. Every model also reads English."""
+    """Return the file name, in resources/tutor, of a script's OCR model. Every model also reads English."""
     model = _SCRIPTS[script].model if script in _SCRIPTS else "latin"
     return f"{model}.traineddata"
 
@@ -50,7 +52,11 @@ def is_model_installed(script: str) -> bool:
 
 
 def text_key(sha256: bytes, script: str) -> bytes:
-    """Return the 32-byte cache key of a file's text. It changes with the script, and after a repair."""
+    """Return the 32-byte key under which a file's extracted text is cached.
+
+    The key depends on the script and on whether its OCR model is installed, so the file is read again when
+    either changes.
+    """
     is_installed = is_model_installed(script)
     if script in _LATIN and is_installed:
         return sha256
@@ -65,9 +71,10 @@ def needs_verification(text_layer: str, script: str) -> bool:
 
 
 def verified_text(text_layer: str, recognised: str, script: str) -> str:
-    """Choose between the text of a page that `needs_verification` and the OCR of the whole page.
+    """Return the best text for a page, given its PDF text layer and the text `recognised` by OCR.
 
-    A true text layer is exact, so it is kept, followed by any lines that only its pictures have.
+    The OCR text is used if it is in the course's script and shows the text layer to be wrong. Otherwise the
+    text layer is kept, because it is exact, and lines that only OCR found are appended.
     """
     is_wrong = _is_misspelt(text_layer) or not _is_found_in(text_layer, recognised)
     if is_wrong and _uses_script(recognised, script):
@@ -90,7 +97,10 @@ def _uses_script(text: str, script: str) -> bool:
 
 
 def _is_misspelt(text: str) -> bool:
-    """Vowel signs follow a consonant (Unicode, 12.1), unless a PDF maps its glyphs to the wrong letters."""
+    """Return whether many Devanagari vowel signs do not follow a consonant (Unicode, section 12.1).
+
+    That happens when a PDF maps its glyphs to the wrong letters.
+    """
     return len(_STRAY_VOWEL_SIGN.findall(text)) > _MAX_STRAY_SIGNS * len(_DEVANAGARI_WORD.findall(text))
 
 

@@ -1,4 +1,4 @@
-"""The answer key: for each copy, the letters and answers under the numbers that it has."""
+"""Lays out the teacher's answer key: each copy's correct answers, by that copy's question numbers."""
 
 from collections.abc import Iterator, Sequence
 from html import escape
@@ -25,7 +25,7 @@ KeyEntries = tuple[tuple[str, str], ...]
 
 
 def key_entries(key: QuizKey, questions: Sequence[QuestionPieces], locale: Locale) -> KeyEntries:
-    """Return the answers to one draw."""
+    """Return the printed number and the correct answer of each field of one copy's questions."""
     return tuple(
         (question.label(index), _answer(key.items[question.prompt.item].body, index, field, locale))
         for question in questions
@@ -36,7 +36,7 @@ def key_entries(key: QuizKey, questions: Sequence[QuestionPieces], locale: Local
 def key_group(
     texts: TextLayouts, heading: str, entries: KeyEntries, width: float, student: str = ""
 ) -> PieceGroup:
-    """Lay out the answers to one draw."""
+    """Lay out one copy's section of the answer key, under `heading` and the student's name."""
     html = " · ".join(escape(part) for part in (heading, student) if part)
     title = stack((texts.tight(f"<b>{html}</b>", width, name=student).whole, Piece(1 * MM)))
     pieces = [texts.in_reading_order(piece, width) for piece in (title, *_rows(texts, entries, width))]

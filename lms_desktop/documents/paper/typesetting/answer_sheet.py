@@ -14,7 +14,7 @@ from lms_desktop.documents.paper.typesetting.questions import COLUMN_GAP, Questi
 
 GAP: Final = 2 * MM
 MAX_COLUMN_OPTIONS: Final = 12
-"""A question with more needs the whole width."""
+"""The most options that fit in a column of the answer sheet. A question with more takes the full width."""
 
 
 def answer_sheet_pages(questions: Sequence[QuestionPieces], area: QSizeF) -> list[Piece]:

@@ -45,7 +45,7 @@ class OwnPdf:
         self._sources: list[tuple[Any, int]] = []
 
     def load_next_page(self, paper: QSizeF) -> QSizeF:
-        """Prepare one more page, and return `paper` turned to match it.
+        """Load the next page of the teacher's PDF, and return the size `paper` in that page's orientation.
 
         A form XObject has no annotations, form values or hidden layers. A page that may have any is therefore
         replaced by an image of what the viewer shows.
@@ -60,7 +60,10 @@ class OwnPdf:
         return paper.transposed() if width > height else paper
 
     def place(self, frames: bytes, pages_per_copy: int) -> bytes:
-        """Add the pages to each copy in `frames`, which has their headers and codes."""
+        """Return the PDF `frames` with the teacher's pages drawn onto each copy.
+
+        `frames` has every copy's pages, so far with only their headers and corner codes.
+        """
         with _pdf_errors(), closing(pypdfium2.PdfDocument(frames)) as output:
             for number, (source, index) in enumerate(self._sources):
                 form = source.page_as_xobject(index, output)

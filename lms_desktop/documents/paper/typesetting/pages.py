@@ -46,7 +46,7 @@ PAGE_SIZES: Final[dict[PageSize, QSizeF]] = {
 CODE_MARGIN: Final = round(10 * MM)
 CODE_SIDE: Final = round(15 * MM)
 CODE_REACH: Final = CODE_MARGIN + CODE_SIDE + 4 * MM
-"""From the edge of the page to beyond a code's quiet zone, which is four modules or 2.9 mm wide."""
+"""The distance from the page's edge to just past a corner QR code and its quiet zone (2.9 mm)."""
 SIDE_MARGIN: Final = 13 * MM
 TITLE_SIZE: Final = 12 * PT
 RING_PEN_WIDTH: Final = 0.7 * PT
@@ -89,7 +89,7 @@ class PageWriter:
         self._context.palette = QPalette(Qt.GlobalColor.white)  # whatever the system's theme is
 
     def add_coded_page(self, body: PageBody, code: PageCode, page_count: int, name: str) -> PrintedPage:
-        """Add a page that a student returns. `name` is empty on a spare."""
+        """Add a page with corner QR codes, and return its layout. `name` is empty on a spare copy."""
         self._start_page(body.size)
         corners = _corners(body.size)
         for index, corner in enumerate(corners):
@@ -144,7 +144,7 @@ class PageWriter:
         return overlay(title, right.whole.moved(width - right.width, title.height - right.height - 0.3 * MM))
 
     def _name_line(self, name: str, width: float) -> Piece:
-        """A spare has the same line, for the student to write on."""
+        """Return the header's "Name:" line. On a spare copy it is blank, for the student to fill in."""
         label = self._texts.tight(escape(_("Name:")), width)
         indent = label.natural_width + 2 * MM
         line = overlay(label.whole, self._one_line(name, width - indent, BODY_SIZE).moved(indent))
@@ -254,7 +254,7 @@ def _bubble_groups(placed: Sequence[PlacedContent]) -> tuple[BubbleGroup, ...]:
 
 
 def _written_areas(placed: Sequence[PlacedContent]) -> tuple[WrittenArea, ...]:
-    """Return the room for each question. Lines that are next to each other form one area."""
+    """Return a page's areas for handwritten answers, merging each question's adjacent ruled lines."""
     areas: list[tuple[WrittenCrop, QRectF]] = []
     for line, crop in placed:
         if isinstance(crop, WrittenCrop):

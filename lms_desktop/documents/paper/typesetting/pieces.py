@@ -16,7 +16,7 @@ MM: Final = PT * 72 / 25.4
 
 
 class TextSlice(NamedTuple):
-    """The part of a document that starts `top` below its top, after the document is scaled."""
+    """A horizontal strip of a text document. It starts `top` below the top of the scaled document."""
 
     document: QTextDocument
     top: float
@@ -24,7 +24,7 @@ class TextSlice(NamedTuple):
 
 
 class Ring(NamedTuple):
-    """The bubble of an option, given by its ID."""
+    """The printed outline of the bubble for one option. `option` is the option's ID."""
 
     item: int
     field: int
@@ -36,7 +36,7 @@ class RuledLine(NamedTuple):
 
 
 class BubbleCrop(NamedTuple):
-    """Surrounds the rings of one field. It is stored, but not drawn."""
+    """Marks the area around one field's bubbles, to be cut out of the scan for review. It is not drawn."""
 
     question: int
     item: int
@@ -45,7 +45,7 @@ class BubbleCrop(NamedTuple):
 
 
 class WrittenCrop(NamedTuple):
-    """Surrounds room for writing. It is stored, but not drawn."""
+    """Marks the area of a handwritten answer, to be cut out of the scan for grading. It is not drawn."""
 
     question: int
     item: int
@@ -76,7 +76,7 @@ class Piece(NamedTuple):
         return self._replace(placed=tuple(placed))
 
     def cropped(self, width: float, crop: BubbleCrop | WrittenCrop) -> Self:
-        """Add a crop that covers the band."""
+        """Return the piece with its whole area marked as `crop`, a region to cut out of the scan later."""
         return self._replace(placed=(*self.placed, PlacedContent(QRectF(0, 0, width, self.height), crop)))
 
 

@@ -1,6 +1,6 @@
-"""Arranges questions, their bubbles and their room for writing.
+"""Lays out each question of a paper test, with its bubbles or its lines to write on.
 
-The rings of one field are always in one piece, so that they are read from one page.
+A page break never separates the bubbles of one field, so each answer can be read from a single scan.
 """
 
 import math
@@ -56,12 +56,12 @@ POINTS_WIDTH: Final = 17 * MM
 COLUMN_GAP: Final = 4 * MM
 SPACE: Final = 1 * MM
 MAX_PIECE_HEIGHT: Final = 200 * MM
-"""Fits on any page, below the heading of a continued question."""
+"""The tallest content that is kept unbroken. It fits on any page, even below a "continued" heading."""
 MAX_LABEL_HEIGHT: Final = 60 * MM
 MAX_INTRODUCTION_HEIGHT: Final = 40 * MM
 MAX_OPTION_COLUMNS: Final = 5
 LINES: Final = {Algebraic.kind(): 2, Essay.kind(): 10, FileUpload.kind(): 10}
-"""The ruled lines for the types that need more than one."""
+"""The number of ruled lines for an answer, by question type. Other types get one line."""
 
 _LABEL_SIZE: Final = 9 * PT
 _LEGEND_MIDDLE: Final = 3.1 * MM
@@ -79,7 +79,12 @@ class QuestionPieces:
         self._context = TextContext(_short_name(prompt.text), prompt.images, blank_prefix)
 
     def group(self, width: float, *, with_answers: bool) -> PieceGroup:
-        """Return the question, with its bubbles and ruled lines or else for use with an answer sheet."""
+        """Lay out the whole question.
+
+        Args:
+            with_answers: Whether to include bubbles and ruled lines. Pass False if students answer on a
+                separate sheet.
+        """
         indent = NUMBER_WIDTH if self._number else 0
         text = self._markdown(self.prompt.text, width - indent - (POINTS_WIDTH if self._number else 0))
         below = [Piece(SPACE / 2), *self._notes(width - indent), *self._fields(width - indent, with_answers)]
@@ -101,7 +106,10 @@ class QuestionPieces:
         return PieceGroup(pieces, continued)
 
     def _may_write_on(self, text: LaidOutText) -> bool:
-        """Students also answer in a gap of the question or just after it, so graders must see that too."""
+        """Return whether the question's own text should be part of the area that graders see.
+
+        Students also write in a blank within the text, or just after a short question.
+        """
         is_written = any(not field.options for field in self.prompt.fields)
         return is_written and (self._has_blanks or text.height <= MAX_INTRODUCTION_HEIGHT)
 
@@ -300,7 +308,7 @@ def number_questions(texts: TextLayouts, prompts: Sequence[ItemPrompt]) -> list[
 def question_groups(
     questions: Sequence[QuestionPieces], width: float, *, with_answers: bool
 ) -> list[PieceGroup]:
-    """Lay out a draw. A short text-only item stays with the question that it introduces."""
+    """Lay out one copy's questions. A short text-only item stays with the question that it introduces."""
     groups: list[PieceGroup] = []
     is_introduced = False
     for question in questions:
@@ -313,7 +321,11 @@ def question_groups(
 
 
 def _column_count(options: int, fitting: int) -> int:
-    """Use as few rows as possible, and fill them evenly. Fewer than four options line up with four."""
+    """Return the number of columns for a question's options, given that `fitting` columns would fit.
+
+    The options use as few rows as possible and fill them evenly. Two or three options still get four columns
+    if those fit, so that they line up with other questions.
+    """
     most = min(max(fitting, 1), MAX_OPTION_COLUMNS)
     if options <= most:
         return min(max(options, 4), most)
@@ -334,7 +346,7 @@ def _bubble_width(field: AnswerField) -> float:
 
 
 def _bubble_pitch(field: AnswerField) -> float:
-    """A letter is nearer to its own ring than to the one before."""
+    """Return the distance between bubbles in a row, which keeps each letter nearest to its own bubble."""
     return _bubble_width(field) + 3.2 * MM
 
 

@@ -183,7 +183,7 @@ class _RunPrinter:
         return PageBody(size, self._texts.html(f"<i>{escape(note)}</i>", body_rect(size).width()).whole)
 
     def _check_length(self, pages: int) -> None:
-        """Check the length of the next copy, and of the run if the remaining copies are as long."""
+        """Raise `PrintError` if copies with this many pages exceed the limit for a copy or for the run."""
         limit = MAX_PAGES - MAX_PAGES % 2 if self._job.options.duplex else MAX_PAGES
         if pages > limit:
             raise PrintError(

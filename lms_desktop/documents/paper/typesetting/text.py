@@ -112,7 +112,7 @@ class LaidOutText:
             block = block.next()
 
     def _gaps(self) -> Iterator[float]:
-        """Yield the heights that no line crosses. In a table, lines are also side by side."""
+        """Yield the vertical positions at which a cut crosses no line of text, even in a table."""
         reached = 0.0
         for top, line in sorted(self._lines(), key=lambda entry: entry[0]):
             if top >= reached - 1:
@@ -121,10 +121,10 @@ class LaidOutText:
 
 
 class TextContext(NamedTuple):
-    """What a text belongs to.
+    """What laying out a text needs to know about the question or instructions that it is part of.
 
     Attributes:
-        name: Identifies it in warnings.
+        name: Identifies the question in warnings.
         images: The pictures that it may show.
         blank_prefix: What precedes the number of each blank, such as "7.", or "" if it has no blanks.
     """
@@ -172,11 +172,11 @@ class TextLayouts:
         return self._lay_out(html, width, size)
 
     def tight(self, html: str, width: float, size: int = BODY_SIZE, name: str = "") -> LaidOutText:
-        """Like `html`, at the text's natural width, so that its place does not depend on its direction."""
+        """Like `html`, but shrink the box to the text, so that right-to-left text does not move right."""
         return self.html(html, self.html(html, width, size, name).natural_width, size, name)
 
     def in_reading_order(self, piece: Piece, width: float) -> Piece:
-        """Mirror what was arranged from left to right, if the course runs the other way."""
+        """Return the piece mirrored if the course is right-to-left, and otherwise unchanged."""
         return piece.mirrored(width) if self.is_rtl else piece
 
     def _new_layout(self, html: str, width: float, size: int) -> LaidOutText:
@@ -261,7 +261,10 @@ def _parse(text: str) -> tuple[Markup, bool]:
 
 
 def _draw_formula(formula: Formula) -> _Picture | None:
-    """Return a black-and-white image, which printers do not halftone, padded to sit on the baseline."""
+    """Render a formula as a picture that sits on the text's baseline, or return None if it cannot be drawn.
+
+    The picture is pure black and white, so that printers do not halftone it.
+    """
     drawn = typeset_formula(formula, FORMULA_PX)
     if drawn is None:
         return None
