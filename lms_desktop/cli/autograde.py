@@ -1,4 +1,8 @@
-"""`lms-desktop autograde`: test folders of Python submissions without a school."""
+"""`lms-desktop autograde`: test folders of Python submissions without a school.
+
+A Python module that comes with the tests is either a helper, which the tests need, or a model solution, which
+each student's own module replaces. Where that is ambiguous, the submissions are used to decide.
+"""
 
 import argparse
 import json
@@ -86,7 +90,7 @@ def _entries(folder: Path) -> list[Path]:
 
 
 def _own_versions(files: ProgramFiles, modules: list[CodeTest]) -> dict[str, bool]:
-    """Return the names of the modules that a submission has too, and whether its version differs."""
+    """Map each of `modules` that the submission also contains to whether its content differs there."""
     return {
         case.name: files[name].split() != case.content.split()
         for case in modules
@@ -97,13 +101,13 @@ def _own_versions(files: ProgramFiles, modules: list[CodeTest]) -> dict[str, boo
 
 @dataclass(slots=True)
 class _SubmissionSurvey:
-    """What the submissions say about the modules that could be helpers or model solutions.
+    """Counts from the submissions, used to decide which supplied modules are model solutions.
 
     Attributes:
         programs: The number of submissions that have a program.
-        owners: How many submissions have each module.
-        authors: How many of those have a version that differs.
-        has_subject: A submission has a file that the tests use and do not supply.
+        owners: For each module, the number of submissions that contain it.
+        authors: For each module, the number of submissions that contain a different version of it.
+        has_subject: Whether any submission has a file that the tests use but do not supply.
     """
 
     programs: int = 0
@@ -128,7 +132,10 @@ def _survey_submissions(
 
 
 def _find_model_solutions(imported: ImportedTests, folders: list[Path]) -> set[str]:
-    """Tell model solutions from helpers: they are the modules that most students wrote themselves."""
+    """Return the names of the ambiguous modules that are model solutions and not helpers.
+
+    A model solution is a module of which most students wrote their own version.
+    """
     modules = [case for case in imported.cases if case.name in imported.ambiguous]
     helpers = {case.name for case in modules if case.kind is CaseKind.SUPPORT}
     source = "\n".join(case.source for case in imported.cases if case.kind is CaseKind.UNIT)
@@ -143,12 +150,16 @@ def _find_model_solutions(imported: ImportedTests, folders: list[Path]) -> set[s
     }
     if solutions or survey.has_subject or absent_modules(source, supplied):
         return solutions
-    # The tests must test something.
+    # No module is under test so far, so the modules that the tests use must be model solutions.
     return _find_tested_modules(imported.ambiguous - helpers, wanted, survey)
 
 
 def _find_tested_modules(candidates: set[str], wanted: Iterable[str], survey: _SubmissionSurvey) -> set[str]:
-    """Return the candidates that the tests use. If students changed or have any modules, only those count."""
+    """Return the candidate modules that the tests use.
+
+    The result is limited to modules that students changed or, if they changed none, to any that they
+    submitted.
+    """
     tested = {name for path in wanted if (name := find_script(candidates, path))}
     submitted = survey.authors or survey.owners
     return tested & submitted.keys() if submitted else tested

@@ -161,7 +161,7 @@ async def _create(session: Session, options: argparse.Namespace) -> CommandRepor
 
 
 async def _check_course(session: Session, content: Course) -> CourseRow | None:
-    """Raise if the user cannot create this course. Return it if it exists."""
+    """Raise an error if the user cannot create the course. If it already exists, return its row."""
     if session.person.role is Role.STUDENT:
         raise ExitError(ExitStatus.NOT_ALLOWED, _("Only instructors and administrators can create courses."))
     if not content.code:

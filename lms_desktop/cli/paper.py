@@ -163,7 +163,10 @@ def _read_quiz(data: bytes, options: argparse.Namespace, seed: bytes) -> QuizKey
 
 
 def _save(printed: PrintedTest, folder: Path) -> list[Path]:
-    """Write the layout first, so that there are never copies that cannot be read."""
+    """Write a printed test's layout and PDFs into `folder`, and return their paths.
+
+    The layout is written first, because scans of the printed copies cannot be read without it.
+    """
     _require_unused(folder)
     files = {LAYOUT_FILE: msgspec.json.encode(printed.layout)}
     files.update(zip(PDF_FILES, (printed.copies, printed.answer_key, printed.questions), strict=True))
@@ -236,7 +239,7 @@ def _list_files(paths: Sequence[Path]) -> list[Path]:
 
 
 def _read_file(path: Path, layout: PrintLayout) -> list[SourcePage]:
-    """A file that cannot be opened is reported, and does not stop the others."""
+    """Read every page of a scan file. If the file cannot be opened, print a warning instead of raising."""
     source = os.fsencode(path).decode(errors="replace")
     pages = []
     try:

@@ -1,6 +1,7 @@
-"""The output and exit statuses of the commands for routine work. Scripts depend on both, so they only grow.
+"""The output format and exit statuses of the commands for routine work, such as `roster` and `export`.
 
-With `--json`, standard output is one object with the keys `ok`, `result` and `error`, whatever happens.
+Users' scripts depend on both, so keys and statuses may be added but never changed. With `--json`, standard
+output is one object with the keys `ok`, `result` and `error`, even after a failure.
 """
 
 import argparse
@@ -129,7 +130,7 @@ def printable(line: str) -> str:
 
 
 def show_progress(done: int, total: int) -> None:
-    """Count on one line of a terminal. Logs get no progress."""
+    """Show a progress count on one line of the terminal. Prints nothing if stderr is redirected."""
     if total and sys.stderr.isatty():
         print(f"{done}/{total}".ljust(12), end="\r", file=sys.stderr, flush=True)
 

@@ -87,7 +87,10 @@ class _InvitationFiles:
         self.paths: list[Path] = []
 
     async def save_before_sending(self, invitations: Sequence[PrintableInvitation]) -> None:
-        """Write both files or neither: after a failure, their codes will never be valid."""
+        """Write the CSV and PDF files before the invitations are sent to the ledger.
+
+        If either write fails, both files are removed, because their codes will never become valid.
+        """
         try:
             await self.save(invitations)
         except BaseException:
@@ -187,7 +190,10 @@ async def _preview(session: Session, options: argparse.Namespace) -> RosterPlan:
 
 
 def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTable:
-    """An encoding goes by its codec, which is the same in every language."""
+    """Return the roster table that `--sheet` or `--encoding` selects, or the only table.
+
+    An encoding is matched by its codec name, which unlike its title is the same in every language.
+    """
     if len(tables) == 1 and title is None:
         return tables[0]
     for table in tables:
@@ -205,7 +211,14 @@ def _choose_table(tables: Sequence[RosterTable], title: str | None) -> RosterTab
 
 
 def _confirm_leavers(plan: RosterPlan, limit: int | None, problems: Sequence[str]) -> set[int]:
-    """Return whom to remove. A truncated or damaged file makes people look as if they had left."""
+    """Return the IDs of the people to remove because the roster no longer lists them.
+
+    A truncated or damaged file makes people look as if they had left. Nobody is therefore removed if there
+    are `problems`, or if the user has set no `limit`.
+
+    Raises:
+        InvalidFileError: More than `limit` people would be removed.
+    """
     if limit is None or problems:
         return set()
     if len(plan.departed) > limit:

@@ -82,11 +82,13 @@ async def _run(
     try:
         session = await sign_in(link, username=username, passphrase=passphrase, user_data=user_data)
     except SignInError as error:
-        error.location = ""  # With the two lines swapped, this would put the passphrase in a log.
+        # If the username and passphrase lines were swapped, the location would log the passphrase.
+        error.location = ""
         raise
     try:
         await session.checkpoints.ensure_current()
-        await settle_outbox(session)  # or the writes that an interrupted run left there would be repeated
+        # Let an interrupted run's queued writes finish, or this run would repeat them.
+        await settle_outbox(session)
         report: CommandReport = await options.run(session, options)
         return report
     finally:

@@ -105,7 +105,10 @@ class ReceiptContext:
 
 @dataclass(frozen=True, slots=True)
 class _ArrivalReport:
-    """What the ledger says about a genuine arrival receipt. `rejection` is "" unless it shows one."""
+    """What the ledger says about a genuine arrival receipt, the gateway's proof of receiving a submission.
+
+    `rejection` is the reason why the submission was rejected, or "" if the ledger shows none.
+    """
 
     lines: Sequence[str]
     rejection: str
@@ -169,7 +172,10 @@ def check_against_ledger(file_receipt: FileReceipt, facts: VerificationContext) 
 
 @contextlib.contextmanager
 def _known_format() -> Iterator[None]:
-    """Report what does not decode as unverifiable, not as forged. A newer release may have made it."""
+    """Turn a decoding error in the `with` block into `UnverifiableError`.
+
+    The data is not reported as forged, because a newer release may have written it.
+    """
     try:
         yield
     except WireError as error:

@@ -168,7 +168,7 @@ class NodeService(win32serviceutil.ServiceFramework):
 
 
 class GatewayService(NodeService):
-    """Runs the gateway in the same way."""
+    """The Windows service that runs the home access gateway, as `NodeService` runs the node."""
 
     _svc_name_ = GATEWAY_SERVICE_NAME
     _svc_display_name_ = "LMS Desktop gateway"

@@ -128,7 +128,10 @@ def _install(provision: str, installer: str, options: str, scope: str, volume_na
 
 
 def _set_up_gateway(options: str) -> None:
-    """Any options enable the gateway's service. They survive upgrades, until they are set to "off"."""
+    """Store the gateway's command-line options, and enable its service if there are any.
+
+    Empty `options` keep the stored ones, so that they survive upgrades. "off" clears them.
+    """
     name = windows_service.GATEWAY_OPTIONS_VALUE
     options = "" if options.lower() == "off" else options or windows_service.read_setting(name)
     windows_service.write_setting(name, options)

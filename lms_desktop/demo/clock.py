@@ -17,7 +17,10 @@ def _real_ms() -> int:
 
 
 class PastClock:
-    """A clock that never goes back and is never ahead. Another process follows it with `read_clock`."""
+    """A clock that starts in the past and can skip forward, but never beyond the real time.
+
+    It keeps its lag in `file`, from which another process reads it with `read_clock`.
+    """
 
     def __init__(self, file: Path, start_ms: int) -> None:
         self._file = file

@@ -122,7 +122,11 @@ def exported_course(
 
 
 async def _choose(searches: Sequence[str], choices: ImportChoices) -> Sequence[int]:
-    """By default, take the start of a book. A folder's files are all published: no real student sees them."""
+    """Return the indexes of the parts to import: those that match `searches`, if any are given.
+
+    By default, a book is cut to its first chapters. Anything else is taken whole, which is safe because the
+    demo has no real students.
+    """
     total = len(choices.options)
     if searches:
         return await choose_matching(choices, searches)

@@ -31,7 +31,7 @@ SCHOOL = "Harbour School"
 ZONE = "Europe/Oslo"
 NODE_NAMES = ("A", "B", "C")
 SEED_CONCURRENCY = 2
-"""Small computers have two cores, and each key derivation needs 269 MB."""
+"""How many accounts are set up at once. Small computers have two cores, and a key derivation needs 269 MB."""
 _POLL_S = 0.1
 
 ADMINISTRATOR = NewPerson("ines", "Ines Dahl", Role.ADMINISTRATOR)
@@ -75,7 +75,11 @@ class DemoSchool:
         self.has_courses = False
         """Set before `seed` returns once there is enough content for people to start signing in."""
         self.sample_work_index = 0
-        """The log index of the last sample submission or grade, if any can follow `has_courses`."""
+        """The log index at which the sample submissions and grades end.
+
+        The tour ignores entries up to here, so that it does not take sample work for the user's. It stays 0
+        in a school that adds no work after setting `has_courses`.
+        """
         self.encoder_download = EncoderDownload()
         self.after_seed: Callable[[], Awaitable[object]] | None = None
         """The launcher awaits this once the school is populated."""

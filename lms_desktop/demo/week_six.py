@@ -44,7 +44,11 @@ from lms_desktop.i18n import _
 from lms_desktop.system.subprocesses import subprocess_command
 
 _WINDOWS_OPEN_DAY: Final = week_start(5)
-"""Signing in takes about as long as the remaining days. An earlier window would reload for every lesson."""
+"""The day of the simulated history from which app windows may open.
+
+Signing in takes about as long as playing the remaining days. A window that opened earlier would reload after
+every simulated lesson.
+"""
 
 
 class WeekSixSchool(DemoSchool):
@@ -64,7 +68,7 @@ class WeekSixSchool(DemoSchool):
         first.command = tuple(subprocess_command("demo-node", str(clock_file)))
 
     async def _populate(self, on_progress: Callable[[str], None]) -> None:
-        """The class comes first, then its work, then the other nodes."""
+        """Create the class and its history on the first node, and then let the other nodes join."""
         administrator, self._classroom = await self._seed_past(on_progress)
         self.sample_work_index = (await self.nodes[0].status()).commit
         on_progress(_("Connecting computers B and C"))

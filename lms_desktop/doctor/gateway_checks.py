@@ -26,7 +26,10 @@ _MAX_CONFIG_BYTES = 4096
 
 
 class _ResponseWithCertificate(aiohttp.ClientResponse):
-    """Reads the certificate early, because a short response releases its connection at once."""
+    """An HTTP response that records the server's TLS certificate.
+
+    The certificate is read at the start, because a short response releases its connection immediately.
+    """
 
     certificate: dict[str, Any] | None = None
 
@@ -139,7 +142,11 @@ def _has_policy(page: aiohttp.ClientResponse) -> bool:
 
 
 def _check_expiry(url: str, page: aiohttp.ClientResponse) -> Finding | None:
-    """Caddy renews with a third of the lifetime left, so a short-lived certificate is overdue at a sixth."""
+    """Return a finding if the TLS certificate expires within `EXPIRY_WARNING_DAYS`, or else None.
+
+    A short-lived certificate is reported only in the last sixth of its lifetime. The Caddy proxy renews with
+    a third left, so by then the renewal is overdue.
+    """
     assert isinstance(page, _ResponseWithCertificate)
     if not page.certificate:
         return None

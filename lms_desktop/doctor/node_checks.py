@@ -121,7 +121,7 @@ def check_alarms(status: NodeStatus) -> list[Finding]:
 
 
 def _check_divergence(snapshot: NodeSnapshot) -> list[Finding]:
-    """Report diverged peers. Local divergence is reported as an alarm."""
+    """Report peers whose ledger differs from the others. For this machine, an alarm reports that."""
     return [
         Finding(
             "divergence",
@@ -531,7 +531,10 @@ def _check_backup_elsewhere(state: BackupState, *, is_required: bool) -> Finding
 
 
 async def _backup_folder_problem(link: NodeClient) -> str:
-    """The node remembers its last backup even after the drive has been removed or wiped."""
+    """Return why the backup folder has no usable backup, or "" if it has one.
+
+    The node's status is not enough: it still names the last backup after the drive is removed or wiped.
+    """
     try:
         backups = await link.call(ListBackups(), timeout_s=LIST_BACKUPS_TIMEOUT_S)
     except ClientError as error:

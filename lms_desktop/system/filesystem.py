@@ -19,7 +19,10 @@ from typing import IO, ParamSpec, TypeVar
 RETRY_TIMEOUT_S = 1.0
 """Matches SQLite's retry period on Windows (`winIoerrRetry`)."""
 EVENT_LOOP_RETRY_TIMEOUT_S = 0.25
-"""Retries block the event loop, and peers consider a node down after half a second."""
+"""The shorter retry period for calls on an event loop.
+
+Retrying blocks the loop, and peers consider a node down after half a second of silence.
+"""
 INITIAL_DELAY_S = 0.001
 LOCKED_ERRNOS = frozenset({errno.EACCES, errno.ENOTEMPTY})
 """Reported for a file that is open or pending deletion, and for a folder that contains one."""
@@ -88,7 +91,8 @@ def write_atomically(path: Path, data: bytes, mode: int = 0o600) -> None:
         data: The new contents.
         mode: POSIX permission bits. On Windows, a world-readable mode grants everyone read access.
     """
-    # Short, because `path` may be at the length limit. Not random, so that crashes leave at most one file.
+    # The temporary name is short, because `path` may be at the length limit. It is not random, so that
+    # crashes leave at most one such file.
     temp_path = path.with_name(f".lms-{zlib.crc32(os.fsencode(path.name)):08x}.new")
     remove(temp_path, missing_ok=True)
     try:

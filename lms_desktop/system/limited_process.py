@@ -174,7 +174,7 @@ class LimitedProcess:
 
     @property
     def is_alive(self) -> bool:
-        """False once it has exited, or as soon as `close` has been called."""
+        """False once the subprocess has exited, or as soon as `close` has been called."""
         return self.close.alive and self._process.poll() is None
 
     @property

@@ -57,7 +57,11 @@ class OsAccount:
         return await self._run(read)
 
     async def write(self, name: str, data: bytes) -> None:
-        """Replace a file. Raises `NotPrivateError` and leaves none if others would be able to read it."""
+        """Replace a file in the private folder.
+
+        Raises:
+            NotPrivateError: Other accounts could read the folder or the file. The data is not left there.
+        """
 
         def write() -> None:
             self.folder.mkdir(0o700, exist_ok=True)
@@ -86,7 +90,11 @@ class OsAccount:
                 _log.warning("could not lock the desktop: %s", error)
 
     async def _run(self, operation: Callable[[], T]) -> T:
-        """Use a daemon thread, because an executor's would keep the app from exiting. At most one hangs."""
+        """Run a file operation in a thread, with a timeout.
+
+        The thread is a daemon, because an executor's thread that hangs on a network share would keep the app
+        from exiting. A lock ensures that at most one operation hangs at a time.
+        """
         result: concurrent.futures.Future[T] = concurrent.futures.Future()
 
         def run() -> None:

@@ -144,7 +144,7 @@ class CalendarPage(Page):
         return to_local(now_ms(), self.context.zone).date()
 
     def _last_day(self) -> date:
-        """Return the end of the month. The current month also includes the coming week."""
+        """Return the last day to show: the month's end, but in the current month at least a week ahead."""
         month = self._month
         today = self._today()
         end = month.replace(day=monthrange(month.year, month.month)[1])

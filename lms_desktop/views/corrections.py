@@ -1,4 +1,8 @@
-"""Offers to apply an edit of a posted item to its copies in other courses."""
+"""Offers to apply an edit of an item to its copies in other courses.
+
+An instructor who teaches parallel courses can post an item to several of them, which gives each a copy.
+Applying a later edit to those copies is called a correction.
+"""
 
 from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import asynccontextmanager
@@ -48,11 +52,11 @@ INDENT = 28  # pixels from the edge of a check box to its text
 async def offering_corrections(
     context: PageContext, course: int, item: int, edited: Collection[ItemPart] = ()
 ) -> AsyncIterator[None]:
-    """Wrap the saving of an item, and afterwards offer in a toast to correct its copies.
+    """Wrap the code that saves an item, and then offer in a toast to make the same edit to its copies.
 
     Args:
-        item: Its plan ID or current ID.
-        edited: See `find_correction`.
+        item: The item's plan ID or current ID.
+        edited: The parts that count as changed even if their edit is still waiting to sync.
     """
     try:
         before = await load_linked_item(context.session, course, item)
@@ -120,7 +124,10 @@ class _CopyCard(Card):
         return [part for part, box in self._boxes.items() if box.isChecked()]
 
     def show_copy(self, copy: LinkedCopy) -> None:
-        """List the differences. Only parts that the copy has not changed itself are ticked."""
+        """List the parts in which a copy differs from the edited item, each with a check box.
+
+        A part that was also edited in the copy starts unticked, so that it is not overwritten by accident.
+        """
         self.copy = copy
         self._boxes = {}
         clear_layout(self._content)
@@ -221,7 +228,10 @@ class CorrectionDialog(Dialog):
         (self.messages.warning if notes else self.messages.success)(text, hint="\n".join(notes))
 
     async def _correct(self, card: _CopyCard) -> str:
-        """Preview any effect on that course's grades, and save. Declining cancels the calling task."""
+        """Apply the ticked parts to one course's copy, after previewing any effect on its grades.
+
+        If the user declines the preview, the calling task is cancelled.
+        """
         context = self._context
         session = context.session
         state = card.copy.state

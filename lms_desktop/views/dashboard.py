@@ -231,7 +231,10 @@ class TeachingDashboard(DashboardPage):
         self.attention.stop()
 
     def show_attendance_button(self, overview: api.InstructorOverview) -> None:
-        """Offer to take attendance. The button is kept while the courses are, so its menu stays open."""
+        """Show the button for taking attendance.
+
+        It is rebuilt only if the courses have changed, so that a refresh does not close its menu.
+        """
         courses = overview.attendance_courses
         offered = [(row.course, row.content) for row in courses]
         if offered != self._attendance_offered:
@@ -380,7 +383,10 @@ class StudentDashboard(DashboardPage):
         self.tasks.start(self._load_reviews(), key="reviews")
 
     async def _load_reviews(self) -> None:
-        """Separate from `load`, so that a quiz that must be downloaded cannot delay the page."""
+        """Load the practice reviews that are due, and refresh the page if they have changed.
+
+        This is separate from `load`, so that downloading a quiz cannot delay the page.
+        """
         reviews = await load_due_reviews(self.session)
         if reviews != self._reviews:
             self._reviews = reviews
@@ -587,7 +593,10 @@ class AdministratorDashboard(TeachingDashboard):
         self.attention.schedule()
 
     async def _check_space(self) -> None:
-        """Separate from `load`, so that a storage node that is off cannot delay the page."""
+        """Load any warning about storage space, and refresh the page if it has changed.
+
+        This is separate from `load`, so that a storage node that is switched off cannot delay the page.
+        """
         if (warning := await load_space_warning(self.session)) != self._space_warning:
             self._space_warning = warning
             self.refresh()

@@ -63,7 +63,10 @@ HALVES: Final = Homework(
     halving.TITLE, -2, halving.write_halving, late={"jonas": 1, "mateo": 1}, missing=("emil", "sander")
 )
 _DAYS_TO_GRADE: Final = 2
-"""Later work is still ungraded, which leaves two programs to autograde."""
+"""The school days from a due date until the work is graded.
+
+Work that arrives later stays ungraded, which leaves two programs for the demo's user to autograde.
+"""
 _HALVES_RELEASED: Final = ("mia", "amara", "anders", "chloe", "fatima", "hana", "ingrid", "kofi", "thea")
 _HALVES_DRAFTS: Final = ("arjun", "elif", "lucas", "nora")
 

@@ -18,11 +18,11 @@ from lms_desktop.school.deadlines import MINUTE
 
 _MINUTES_TAKEN: Final = (7, 10, 13)
 _DIFFICULTIES: Final = (0.35, 0.65)
-"""The range of the performance that a question needs."""
+"""The range of question difficulties. A student whose `performance` is below a question's gets it wrong."""
 
 
 class QuizLesson:
-    """Everyone who is not `absent` starts together, and finishes within a quarter of an hour.
+    """Simulates a class taking a quiz: all but the `absent` start together and finish within 15 minutes.
 
     Every answer field of the quiz must take a whole number or a choice.
     """

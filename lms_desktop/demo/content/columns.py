@@ -40,7 +40,7 @@ async def save_weighted_scheme(classroom: Classroom) -> None:
 
 
 async def save_plain_scheme(classroom: Classroom) -> None:
-    """Add only a scale."""
+    """Save the default grading scheme with the demo's grade scale added."""
     default = await load_default_scheme(classroom.instructor, classroom.course)
     scheme = replace(default, scale=_SCALE)
     await save_scheme(classroom.instructor, course=classroom.course, scheme=scheme, replaces=None)

@@ -21,7 +21,10 @@ EXAMPLES: Final = "Algorithms in everyday life"
 
 @dataclass(frozen=True, slots=True)
 class _Post:
-    """A post, or a reply to the post of the student `answers`. People are named by username."""
+    """A sample discussion post. `author` is a username.
+
+    In a reply, `answers` is the username of the student who is replied to.
+    """
 
     day: int
     clock: str

@@ -55,7 +55,7 @@ _Line = tuple[tuple[str, int], str]
 
 @cache
 def write_halving(username: str) -> StudentWork:
-    """Return a student's PDF, which has the faults that its rubric selections name."""
+    """Return a student's sample PDF, with rubric selections that match the mistakes in it."""
     if username in _BUNDLED:
         file, quality = _BUNDLED[username]
         data = resource("courses", file).read_bytes()

@@ -28,7 +28,10 @@ from lms_desktop.school.deadlines import MINUTE
 
 DUE_AT: Final = "17:00"
 _SUBMISSION_TIMES: Final = ((-2, "15:40"), (-1, "11:25"), (-1, "19:50"), (0, "10:15"), (0, "16:35"))
-"""Days from the due date, and times. The students who share one submit concurrently, which is faster."""
+"""When students submit, as (school days relative to the due date, time of day).
+
+Students who share a time submit concurrently, which makes the demo start faster.
+"""
 _MISSING_FEEDBACK: Final = "I have not received this. Come and see me if you are stuck."
 
 

@@ -27,7 +27,12 @@ _TUTOR_QUESTIONS: Final = {
 
 @dataclass(frozen=True, slots=True)
 class _Question:
-    """`about` is an assignment's title. With a `class_title`, the whole class gets the reply."""
+    """A student's sample message to the instructor.
+
+    Attributes:
+        about: The title of the assignment that the message is about, if any.
+        class_title: If set, the reply is published to the whole class under this title.
+    """
 
     day: int
     clock: str

@@ -40,9 +40,10 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 
 TITLE: Final = "Ocean zones test"
 UNDECIDED: Final = "kofi"
-"""He changed his first answer, so his grade waits for the teacher to check that mark."""
+"""The student who changed his first answer, so that the teacher must check that bubble before grading."""
 _DAY: Final = week_start(5) + 4
-_QUESTIONS: Final = (  # The first option is correct. Then comes the performance that it needs.
+# (text, options, the `performance` needed to answer correctly). The first option is the correct one.
+_QUESTIONS: Final = (
     ("In which zone can algae grow?", ("Sunlight", "Twilight", "Midnight"), 0.3),
     ("What increases steadily with depth?", ("Pressure", "Light", "Temperature"), 0.5),
     ("Where does the temperature fall most steeply?", ("Thermocline", "Surface", "Sea floor"), 0.7),
@@ -53,7 +54,7 @@ _PEN_GREY: Final = 0.2
 _PEN_WIDTH: Final = 14  # in the layout's units
 _SHAKE: Final = 0.06  # of a bubble's radius
 _FILL: Final = tuple(((-1) ** row * math.sqrt(0.8 - (row / 9) ** 2), row / 9) for row in range(-8, 9))
-"""A zigzag, in radii from a bubble's centre."""
+"""The points of the zigzag pen stroke that fills a bubble, in bubble radii from its centre."""
 _CROSS: Final = (((-1.5, -1.5), (1.5, 1.5)), ((-1.5, 1.5), (1.5, -1.5)))
 
 

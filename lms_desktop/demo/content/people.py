@@ -46,7 +46,7 @@ _STUDENTS: Final = (  # username, name and ability from 0 to 1
 )
 CLASS: Final = tuple(NewPerson(username, name) for username, name, _ability in _STUDENTS)
 NEWCOMER: Final = NewPerson("noah", "Noah Eriksen")
-"""Has not used his invitation yet, and is in no class."""
+"""A student who has not used his invitation yet, and is in no class."""
 
 _ABILITIES: Final = {username: ability for username, _name, ability in _STUDENTS}
 _SPREAD: Final = 0.15
@@ -68,5 +68,5 @@ def pick_by_performance(username: str, task: str, best_first: Sequence[T]) -> T:
 
 
 def seat_number(username: str) -> int:
-    """Return a number from 0 that no classmate has, to make each student's work their own."""
+    """Return a student's unique zero-based number, which is used to vary the sample work."""
     return list(_ABILITIES).index(username)

@@ -16,7 +16,7 @@ PAGE: Final = Material(
 
 
 def schedule(timeline: Timeline, source: Classroom, target: Classroom) -> None:
-    """Schedule it before the first week, so that it is in no section."""
+    """Schedule publishing the page in both courses before the first week, so that it is in no section."""
     timeline.at(Timeline.start_ms(), _publish_in_both, source, target)
 
 

@@ -21,7 +21,7 @@ _LEAST_PERFORMANCE_TO_READ: Final = 0.4
 
 
 def schedule(timeline: Timeline, classroom: Classroom) -> None:
-    """Let the class catch up on the morning of the last school day."""
+    """Schedule the students' reading of the course's content for the morning of the last school day."""
     timeline.at(school_time(-1, "08:45"), _catch_up, classroom)
 
 

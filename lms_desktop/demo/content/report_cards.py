@@ -12,7 +12,8 @@ from lms_desktop.school.gradebook.terms import SchoolTerm
 
 TUTOR_GROUP: Final = Course("Form 10A", "10A", "Form time, notices and report cards.", 3)
 
-_ALGORITHMS_COMMENTS: Final = (  # from the highest total to the lowest: its least percentage, and a choice
+# (minimum percentage, comments to choose from), from the highest course total to the lowest.
+_ALGORITHMS_COMMENTS: Final = (
     (
         85,
         (
@@ -52,14 +53,14 @@ _BIOLOGY_COMMENTS: Final = {
     "kofi": "Kofi works well in a team. His sketches need a scale.",
     "linh": "Linh keeps accurate notes, and could share her ideas with the class more often.",
 }
-"""The other two students' grades are still missing."""
+"""Term comments by username. Two students are left out, so that the demo has missing grades."""
 _TUTOR_COMMENTS: Final = {
     "mia": "Mia has settled in very well, and is generous with her time when a classmate is stuck.",
     "ingrid": "Ingrid is friendly and well liked. A fixed time for homework would help her next term.",
     "lucas": "Lucas brings curiosity to everything, and has started a chess club at lunchtime.",
     "mateo": "Mateo represents the class on the student council with good sense.",
 }
-"""By username. These students' cards are released."""
+"""The form tutor's comments, by username. Only these students' report cards are released."""
 
 
 def schedule(

@@ -75,7 +75,7 @@ class PastSession(Session):
 
 
 class Timeline:
-    """What has happened since the school was created."""
+    """The actions that make up the demo school's history. Schedule them with `at`, then call `play`."""
 
     def __init__(self, clock: PastClock) -> None:
         self.clock = clock
@@ -89,7 +89,10 @@ class Timeline:
     def at(
         self, time_ms: int, action: Callable[P, Awaitable[object]], /, *args: P.args, **kwargs: P.kwargs
     ) -> None:
-        """Schedule a call, which must wait for its writes to commit. Calls with one time keep their order."""
+        """Schedule `action` for a time in Unix ms. Actions with the same time run in the order given.
+
+        The action must not return until its writes have committed.
+        """
         self._events.append((time_ms, partial(action, *args, **kwargs)))
 
     async def play(self) -> None:

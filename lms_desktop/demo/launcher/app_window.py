@@ -33,11 +33,12 @@ BAR_HEIGHT: Final = 40
 
 
 class DemoAppWindow(AppWindow):
-    """One person's window. Call `release` after it has emitted `closed`, or to close it.
+    """One person's app window. Call `release` after it has emitted `closed`, or in order to close it.
 
     Attributes:
-        step: The step of the tour that was last started in it, until it is done and its page is left.
-        start_index: The end of the log at its first sign-in, or 0 before that.
+        step: The tour step that was last started in this window. It is cleared once the step is done and the
+            user has moved to another page.
+        start_index: The last log index when someone first signed in here, or 0 before that.
         checked_index: The log index up to which the tour has looked for finished steps.
     """
 

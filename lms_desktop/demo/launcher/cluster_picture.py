@@ -36,7 +36,10 @@ LINK_REACH: Final = 20
 """How far left of the discs the link between two neighbours bends, in pixels."""
 LOG_CELLS: Final = 10
 LOG_STEP: Final = 6
-"""The boxes show this many later entries once they are nearly full, so that a log is seen to grow."""
+"""The number of entries by which the row of log boxes shifts when it is nearly full.
+
+Shifting in steps leaves empty boxes, so that the user sees the log grow.
+"""
 TERM_TONES: Final = ("accent", "success", "warning")
 ROLE_BADGES: Final = {
     "leader": (N_("Leader"), "accent"),

@@ -38,7 +38,7 @@ POLL_S: Final = 0.05
 
 @dataclass(frozen=True, slots=True)
 class TourStep:
-    """Something to try. Its texts are untranslated.
+    """A task that the demo's tour suggests. Its texts are stored untranslated.
 
     Attributes:
         hint: Says where to click.

@@ -1,4 +1,4 @@
-"""A file viewer that shows the annotations of a submission or script in place."""
+"""A file viewer that shows annotations in place, on a submission or on a script (a scanned test)."""
 
 from __future__ import annotations
 
@@ -27,14 +27,15 @@ class AnnotatedView(QWidget):
     """Wraps a `FileView` with an annotation layer, a comment card and a list that starts hidden.
 
     Args:
-        open_file: Shows the submission's file with this name. A script, which is one file, needs none.
-        editable: Whether the card can be edited. `AnnotationEditor` does the editing.
+        open_file: Shows the submission's file with the given name. It is not needed for a scanned script,
+            which is a single file.
+        editable: Whether the comment card can be edited. `AnnotationEditor` applies the edits.
 
     Attributes:
-        layer: The open file's layer, or None if its type cannot be annotated.
-        script: Places the stored annotations of the open file, if it is a script.
-        script_student: Whose script that is.
-        selected: The annotation in the card. A new comment exists only here until it has text.
+        layer: The open file's annotation layer, or None if its file type cannot be annotated.
+        script: If the open file is a script, the geometry that maps stored annotations onto its pages.
+        script_student: The ID of the student who wrote the open script.
+        selected: The annotation shown in the card. A new comment exists only here until it has text.
     """
 
     layer_changed = Signal()
@@ -67,7 +68,7 @@ class AnnotatedView(QWidget):
         file.file_changed.connect(self._on_file_changed)
 
     async def show_script(self, document: ScriptDocument, name: str) -> None:
-        """Open a script. `name`, without an extension, is for saved copies."""
+        """Open a student's scanned script. Saved copies are called `name`, with ".pdf" added."""
         await self.file.show_file(SCRIPT_FILE, document.pdf, f"{name}.pdf")
         if self.file.page_sizes:
             self.script = document.geometry(self.file.page_sizes)

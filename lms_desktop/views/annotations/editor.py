@@ -51,11 +51,12 @@ class _UndoStep(NamedTuple):
 class AnnotationEditor(QWidget):
     """The toolbar that edits the annotations in an `AnnotatedView`.
 
-    It works on a script's annotations as `ScriptGeometry.place` returns them, and stores them by page.
+    On a scanned script, it edits annotations in the form that `ScriptGeometry.place` returns, and stores each
+    with its scanned page. The owning page must add `notice` and `strays` to its layout.
 
     Attributes:
-        notice: A label about annotations on other versions and about release, for the page to place.
-        strays: Likewise, a banner about annotations on pages that have left the student's script.
+        notice: A label about annotations on other versions of the work, and about their release.
+        strays: A banner about annotations on pages that are no longer in the student's script.
     """
 
     def __init__(self, page: Page, view: AnnotatedView, assignment: int) -> None:
@@ -145,18 +146,22 @@ class AnnotationEditor(QWidget):
         await self.store.load(student)
         selected = self._view.selected
         if selected is not None and (stored := self._stored(selected)) not in (None, selected):
-            self._view.select(stored)  # or the next keystroke would replace a colleague's edit unseen
+            # Show the stored text, or the next keystroke would overwrite a colleague's edit.
+            self._view.select(stored)
         self._update()
 
     @property
     def _version(self) -> SubmissionRow | None:
-        """The submission that the displayed file belongs to. None for a returned file."""
+        """The submission that the displayed file belongs to. None for a file returned by a grader."""
         files = self._view.file.stored_files
         return files.version if isinstance(files, DecryptedSubmission) else None
 
     @property
     def _source(self) -> int | None:
-        """The `Annotation.submission` for the displayed file. None for a returned file."""
+        """The ID of the submission or script version to which new annotations are attached.
+
+        It is stored as `Annotation.submission`, and is None for a file returned by a grader.
+        """
         if self._view.script is not None:
             return self._view.script.version
         return None if self._version is None else self._version.submission
@@ -239,7 +244,10 @@ class AnnotationEditor(QWidget):
         return next((other for other in stored if other.id == annotation.id), None)
 
     def _change(self, annotation: Annotation, *, delete: bool = False, merge: bool = False) -> bool:
-        """Apply an undoable edit and return whether it changed anything. `merge` extends the last step."""
+        """Save or delete an annotation as an undoable edit, and return whether anything changed.
+
+        With `merge`, the edit joins the previous undo step, so that one Undo reverts both.
+        """
         student = self._students[annotation.submission]
         before = self._stored(annotation)
         delete = delete or (annotation.needs_text and not annotation.text)

@@ -1,4 +1,4 @@
-"""A read-only viewer for a script and its annotations."""
+"""A read-only viewer for a script (a student's scanned test) and its annotations."""
 
 from PySide6.QtWidgets import QWidget
 
@@ -34,12 +34,13 @@ class ScriptView(QWidget):
         self.setLayout(vbox(self.annotated))
 
     async def show_script(self, record: LoadedRecord[Script], name: str) -> None:
-        """Show a script that has pages, or only reload its annotations if it is already shown.
+        """Show a scanned script. If this version is already shown, reload only its annotations.
+
+        Raises the same errors as `open_script`.
 
         Args:
-            name: For saved copies, without an extension.
-
-        Raises like `open_script`.
+            record: The script, which must have pages.
+            name: The file name for saved copies, without an extension.
         """
         row = record.row
         shown = self.annotated.script

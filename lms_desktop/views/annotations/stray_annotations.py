@@ -12,10 +12,12 @@ from lms_desktop.views.widgets.dialogs import Dialog
 
 
 class StrayAnnotationsBanner(Banner):
-    """Counts them, and offers to read or delete them. They return if their page does.
+    """Counts the annotations on pages that have left a student's script, and offers to read or delete them.
+
+    Unless they are deleted, the annotations reappear when their page is moved back.
 
     Args:
-        delete: Deletes a student's annotations.
+        delete: Called with a student's ID and the annotations to delete.
     """
 
     def __init__(self, page: Page, delete: Callable[[int, Sequence[Annotation]], None]) -> None:

@@ -1,4 +1,4 @@
-"""The dashboard's way to today's lesson."""
+"""The dashboard's button for taking attendance in today's lesson."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -28,5 +28,5 @@ def take_attendance_button(context: PageContext, courses: Sequence[CourseRow]) -
 
 
 def _describe(course: CourseRow) -> str:
-    """Include the code, because a teacher's classes often have the same title."""
+    """Return a course's title with its code, because a teacher's courses often share a title."""
     return escape_mnemonics("  ·  ".join(filter(None, (course.content.title, course.content.code))))

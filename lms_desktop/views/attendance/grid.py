@@ -1,4 +1,7 @@
-"""The class list of a lesson, in as many columns as fit, with a button for each mark."""
+"""The grid in which attendance is taken: the students, in as many columns as fit.
+
+Each student has one button for each mark: present, late, absent and excused.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ from lms_desktop.views.widgets.theme import theme
 
 MARK_TONES = {Mark.PRESENT: "success", Mark.LATE: "warning", Mark.ABSENT: "danger", Mark.EXCUSED: "accent"}
 _BUTTON_COLOURS = {"": ("surface", "muted"), "success": ("success_soft", "success")}
-"""(fill, text) by tone. Other tones are solid, so that exceptions stand out among those present."""
+"""The (fill, text) colours of a mark's button, by tone.
+
+Tones that are not listed get a solid fill, so that late and absent students stand out.
+"""
 MIN_COLUMN_WIDTH = 340  # pixels, as are the next five
 ROW_HEIGHT = 44
 BUTTON_SIZE = 30
@@ -41,14 +47,19 @@ MIN_ROWS = 10
 
 
 def mark_keys() -> dict[Mark, str]:
-    """Return the letter that enters and shows each mark, in the user's language."""
+    """Return each attendance mark's letter in the user's language. It is both a label and a shortcut."""
     # Translators: the keys for Present, Late, Absent and Excused. Use four capitals or caseless letters.
     return dict(zip(MARK_TONES, _("P, L, A, E").split(", "), strict=True))
 
 
 @dataclass(frozen=True, slots=True)
 class RollEntry:
-    """A student in the grid. `mark` is None if teachers disagree, and `note` appears below the name."""
+    """A student in the attendance grid.
+
+    Attributes:
+        mark: The attendance mark, or None if teachers have saved conflicting marks.
+        note: Text to show below the name.
+    """
 
     student: int
     name: str
@@ -138,7 +149,7 @@ class _RollDelegate(QStyledItemDelegate):
         painter.restore()
 
     def _paint_borders(self, painter: QPainter, cell: QRect, *, is_last: bool) -> None:
-        """Tie the buttons to their name. They are closer to the name in the next column."""
+        """Draw lines between cells, or a student's buttons would seem to belong to the next column."""
         painter.setPen(QColor(theme.palette.border))
         painter.drawLine(cell.bottomLeft(), cell.bottomRight())
         if not is_last:

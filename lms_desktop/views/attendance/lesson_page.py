@@ -57,9 +57,10 @@ def _describe_dispute(marks: Iterable[DisputedMark]) -> str:
 
 
 class LessonPage(Page):
-    """Shows the lesson in the route's item, or else today's latest, of the course in its key.
+    """The page for taking attendance in one lesson.
 
-    Marks stay on this computer until the user saves or leaves, so the ledger does not count key presses.
+    `route.key` is the course ID. `route.item` identifies the lesson, and defaults to today's latest. Marks
+    stay on this computer until the user saves or leaves, so that each key press is not a write to the ledger.
     """
 
     reload_on = Changes.ATTENDANCE | Changes.COURSES | Changes.PEOPLE
@@ -212,7 +213,7 @@ class LessonPage(Page):
             self._notice.set_message("" if self.grid.entries else _("No students were enrolled on this day."))
 
     def _find_unfinished(self, unsaved: Iterable[LessonKey]) -> LessonKey | None:
-        """Announce and return another lesson that has unsaved or unresolved marks."""
+        """Warn about the latest other lesson with unsaved or conflicting marks, and return its key."""
         problems = dict.fromkeys(unsaved, _("Marks for {lesson} have not been saved."))
         for lesson in self._register.lessons:
             if lesson.disputes and self._register.count_marks(lesson)[None]:
@@ -239,7 +240,10 @@ class LessonPage(Page):
         return {entry.student for entry in self.grid.entries if entry.mark is Mark.UNMARKED}
 
     def _poll_signed_in(self) -> None:
-        """Failures are not shown: it is only a suggestion, and the next poll tries again."""
+        """Check in the background which students are signed in, if the lesson is today's.
+
+        Failures are not shown, because the result is only a suggestion and the next poll tries again.
+        """
         if self._is_today and not self.tasks.is_running("signed_in"):
             self.tasks.start(
                 self._load_signed_in(), key="signed_in", on_error=lambda error: isinstance(error, ClientError)
@@ -287,7 +291,10 @@ class LessonPage(Page):
             self.context.run_in_background(self._send(self._sheet), busy=self._form)
 
     async def _send(self, sheet: MarkSheet) -> None:
-        """The form is disabled until the saved lesson is on screen, so that the next sheet builds on it."""
+        """Save the marks and reload the lesson.
+
+        The form stays disabled until the reload ends, so that further edits start from the saved marks.
+        """
         try:
             sent = await marking.save_marks(self.session, self._register, sheet)
             if not self._has_left:

@@ -53,7 +53,7 @@ class _LessonTotals(NamedTuple):
 
 
 def _lesson_status(row: _LessonTotals) -> tuple[str, str]:
-    """Return the text and tone of what a lesson still needs, or else of its absences."""
+    """Return the (text, tone) of a lesson's status: what is unfinished, or else the number of absences."""
     if row.counts[None]:
         return mark_label(None), "warning"
     if row.is_unsaved:

@@ -30,7 +30,10 @@ from lms_desktop.views.widgets.tables import Column, Table
 async def confirm_departures(
     parent: QWidget, context: PageContext, enrolments: Iterable[EnrolmentRow]
 ) -> None:
-    """Name who would leave which course. No grade is shown, because administrators cannot read any."""
+    """Ask the user to confirm that these students will leave these courses.
+
+    The preview shows no grades, because administrators cannot decrypt them.
+    """
     changes = [
         GradeChange(row.student, row.name, row.title, after=_("Leaves the course")) for row in enrolments
     ]

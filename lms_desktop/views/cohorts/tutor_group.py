@@ -1,4 +1,7 @@
-"""The dialog in which an administrator chooses the tutor group of a class."""
+"""The dialog in which an administrator chooses the tutor group of a class.
+
+A tutor group is the course whose instructors receive the class's term grades and sign its report cards.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ from lms_desktop.views.widgets.fields import DropDown
 
 
 class TutorGroupDialog(Dialog):
-    """Lists the active courses with their instructors, those of the class first. `current` may be None."""
+    """Chooses a class's tutor group from the active courses, listing the class's own courses first.
+
+    `current` is the course ID of the present tutor group, or None if the class has none.
+    """
 
     def __init__(self, parent: QWidget, context: PageContext, cohort: CohortRow, current: int | None) -> None:
         title = _("Tutor group of {title}").format(title=cohort.title)

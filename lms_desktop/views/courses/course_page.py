@@ -32,7 +32,7 @@ class _Tab(NamedTuple):
     page: str
     is_visible: Callable[[CourseRow], bool] = lambda course: True
     requires: object = None
-    """What the school's rules version must support."""
+    """The feature that the tab needs. The tab is hidden unless `Session.supports` accepts this value."""
 
 
 TABS = {
@@ -57,7 +57,11 @@ TABS = {
 
 
 class CoursePage(Page):
-    """Opens on the plan, unless the route's name or item is another of `TABS`, or its item is a person."""
+    """A course's header and tabs. `route.key` is the course ID.
+
+    The Plan tab opens first, unless `route.name` or `route.item` is the key of another entry in `TABS`. If
+    `route.item` is a person's ID, the People tab opens.
+    """
 
     reload_on = Changes.COURSES | Changes.ANNOUNCEMENTS | Changes.PEOPLE
 
@@ -191,7 +195,7 @@ class CoursePage(Page):
             self._current.refresh()
 
     def on_changes(self, changes: ChangeSet) -> None:
-        """Hidden tabs ignore changes, and reload when they are shown again."""
+        """Pass changes on to the current tab only. A hidden tab reloads when it is shown again."""
         super().on_changes(changes)
         if self._pages:
             self._current.on_changes(changes)

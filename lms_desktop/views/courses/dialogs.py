@@ -251,7 +251,8 @@ class EnrolDialog(FormDialog):
         self.cohorts.filter(self.choices.search.text())
         self._cohort_column.setVisible(bool(cohorts))
         choices = []
-        for student in (*available, *members):  # with members, a pasted name cannot match someone else
+        # Current members are listed too, so that a member's pasted name cannot match another student.
+        for student in (*available, *members):
             is_available = student.person in self._available
             notes = titles[student.person] + ([] if is_available else [_("already enrolled")])
             choices.append(

@@ -171,7 +171,7 @@ class FilesField(QWidget):
         self.set_paths(tuple(dict.fromkeys((*self.paths, *paths))))
 
     def _remove(self) -> None:
-        """Remove the chosen files, which brings back the stored ones. If none are chosen, remove those."""
+        """Go back from newly chosen files to the stored ones. If none were chosen, remove the stored."""
         self.existing = self._stored if self.paths else None
         self.paths = ()
         self._on_changed()
@@ -215,7 +215,7 @@ class FilesField(QWidget):
 
 
 def notify_pending(context: PageContext) -> None:
-    """Say that a change is still in the outbox, so that nobody else has it."""
+    """Tell the user that a change is saved only on this computer, and will sync later."""
     context.messages.info(_("Saved on this computer. It will sync when the school network is available."))
 
 

@@ -147,7 +147,7 @@ class MaterialFilesDialog(PublishDialog):
         self._start_check(partial(self._add, paths))
 
     def _start_check(self, check: Callable[[], Awaitable[None]]) -> None:
-        """Run a check beside any others. Nothing can be saved until all have finished."""
+        """Validate files in the background. Saving is disabled until all running checks have finished."""
 
         async def run() -> None:
             try:
@@ -267,7 +267,7 @@ class MaterialFilesDialog(PublishDialog):
             self._show_materials([item for item in self._current_materials() if item.plan_id not in plan_ids])
 
     async def _forget_added(self) -> None:
-        """A save that was interrupted may have gone through."""
+        """Remove from the list any files that an interrupted save has already added to the course."""
         self._remove(await api.find_added(self.session, course=self.course, materials=self._materials))
 
     def _on_progress(self, done: int, total: int) -> None:
@@ -290,7 +290,7 @@ class MaterialFilesDialog(PublishDialog):
                 self._set_saving(False)
 
     def _set_saving(self, is_saving: bool) -> None:
-        """A file that is dropped during a save would be lost when the dialog closes."""
+        """Disable the inputs during a save. A file added meanwhile would be lost when the dialog closes."""
         self._is_saving = is_saving
         for widget in self._inputs:
             widget.setEnabled(not is_saving)

@@ -121,7 +121,7 @@ class CoursePeoplePage(Page):
             self.table.select(self._person_to_select)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """A student's activity changes only their row."""
+        """After student activity, reload only those students' rows. After other changes, reload all."""
         if self.details is None or not changes.is_student_activity:
             await self.load()
             return

@@ -1,4 +1,7 @@
-"""Choosing parallel courses, and posting an item to them."""
+"""Posting an item to other courses, which gives each of them its own copy.
+
+This serves instructors who teach the same content in parallel courses.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
@@ -40,7 +43,12 @@ INDENT = 28  # pixels from the edge of a check box to its text
 
 
 class PostedItem(NamedTuple):
-    """The original of a post. See `post_to_course` for `item`. `due` is set for assignments and quizzes."""
+    """The item that is to be copied to other courses.
+
+    Attributes:
+        item: The item's plan ID or current ID.
+        due: The due date in Unix ms of an assignment or quiz. None for other items.
+    """
 
     course: int
     item: int

@@ -55,19 +55,21 @@ class PublishForm(FormHost, Protocol):
 class Publisher:
     """Publishes, drafts or schedules the item of a form, depending on the button that was pressed.
 
-    It labels the form's main button, which must call `submit`. Edits of published items are up to the form.
+    It labels the form's main button, which must call `submit`. The form itself saves edits of items that are
+    already published.
 
     Args:
-        name: The prefix of its widgets' object names.
-        course: 0 for the whole school.
-        item: What is edited, or None for a new item.
+        name: The prefix of the widgets' object names.
+        course: The course ID, or 0 for a school-wide item.
+        item: The item to edit, or None for a new item.
 
     Attributes:
         autosave_key: Identifies the form's autosaved input on this machine.
-        place: Where a new item goes in the plan.
+        place: Where a new item goes in the course plan.
         buttons: "Save as draft" and "Schedule", for the form to show. Published items have neither.
-        notice: Says when a scheduled draft will be published, for the form to show.
-        release_warning: Shown before scheduling. It is set exactly while the form holds unreleased solutions.
+        notice: A banner that says when a scheduled draft will be published, for the form to show.
+        release_warning: The warning to show before scheduling an assignment's solutions. It is empty unless
+            the form holds solutions that students cannot see yet.
     """
 
     def __init__(
@@ -128,7 +130,10 @@ class Publisher:
         return format_publish_label(students, other_courses)
 
     def set_release_warning(self, release_warning: str) -> None:
-        """Make the main button save solutions as a draft. An empty warning makes it publish again."""
+        """Set the warning about releasing an assignment's solutions, or "" if the form holds none.
+
+        While there is a warning, the main button saves a private draft instead of publishing.
+        """
         self.release_warning = release_warning
         if self.buttons and self._scheduled_at is None:
             save_as_draft = self.buttons[0]
@@ -219,10 +224,13 @@ class PublishDialog(FormDialog):
             self.footer.insertWidget(self.footer.count() - 1, choice)
 
     def start_autosave(self, plan_id: int, suffix: str = "") -> None:
-        """Autosave by plan ID, because an item gets a new ID whenever it is drafted or published.
+        """Start autosaving the form's input.
+
+        The autosave is named after the item's permanent plan ID, because its record ID changes whenever it is
+        drafted or published.
 
         Args:
-            plan_id: 0 for a new item.
+            plan_id: The item's plan ID, or 0 for a new item.
             suffix: Tells apart the forms for new items that share an object name.
         """
         key = f"{self.publisher.autosave_key}{suffix}"
@@ -234,7 +242,10 @@ class PublishDialog(FormDialog):
         FormAutosave(self, self.context, f"{self.course}/{plan_id}", earlier_name=key)
 
     async def _submit_if_current(self) -> None:
-        """If the item has a new ID, open the form again. The autosave puts the input on top of it."""
+        """Save the form, unless the item was drafted or published elsewhere while the form was open.
+
+        In that case, reopen the form on the current item. The autosave restores the user's input.
+        """
         item = (await load_plan(self.session, self.course)).find(self._plan_id)
         draft = item.draft if item is not None and isinstance(item.draft, api.Draft) else None
         current_id = (item.record or _get_item_id(draft)) if item is not None else 0

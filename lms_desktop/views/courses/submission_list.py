@@ -546,7 +546,7 @@ class SubmissionListPage(StudentListPage):
         self._show_submission_list(submission_list)
 
     def on_changes(self, changes: ChangeSet) -> None:
-        """Only the statuses of work on paper depend on grades and scripts."""
+        """Ignore changes to grades and scanned scripts, unless the assignment is done on paper."""
         if relevant := changes if self.is_on_paper else changes.select(~Changes.GRADES):
             super().on_changes(relevant)
 
@@ -697,7 +697,7 @@ class ReadStatusPage(StudentListPage):
         self.show_students(self.route.title, summary, statuses)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """Ignore progress in assignments."""
+        """Reload the page, unless the changes concern only particular assignments."""
         if changes.assignments is None:
             await self.load()
 

@@ -24,7 +24,10 @@ from lms_desktop.views.widgets.dialogs import Dialog
 
 
 class DuplicateDialog(Dialog):
-    """Shows that a duplicate is under way, which can take minutes behind an upload, and then opens it."""
+    """Shows progress while an assignment or quiz is duplicated, and then opens the duplicate.
+
+    Duplicating can take minutes if it has to wait for an upload.
+    """
 
     def __init__(self, page: Page, work: Coursework) -> None:
         super().__init__(page, "duplicate", _("Duplicate"), _("&Try again"), page.messages, width=440)
@@ -51,7 +54,7 @@ class DuplicateDialog(Dialog):
 
 
 class CourseworkActions:
-    """Commands on the saved item, whatever its forms hold."""
+    """The menu commands of an assignment or quiz. They act on the saved item and ignore unsaved input."""
 
     def __init__(self, page: Page, work: Coursework) -> None:
         self._page = page

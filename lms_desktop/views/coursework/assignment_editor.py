@@ -30,7 +30,10 @@ from lms_desktop.views.widgets.common import Banner, ScrollPage, vbox, wrap_layo
 
 
 class AssignmentEditor(CourseworkEditor):
-    """Adds the submission settings, Rubric and, if it has tests or asks for a program, Python tests."""
+    """The editor of an assignment or discussion, which adds submission settings and a Rubric tab.
+
+    A tab for Python tests appears if the assignment has tests or asks for a program.
+    """
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__(page, tabs, data, place)
@@ -86,7 +89,7 @@ class AssignmentEditor(CourseworkEditor):
         rubric.show_effects_on(await load_grading_list(self.session, assignment=self.work.record))
 
     def _keep_edited_tests(self) -> None:
-        """A hidden tab is not saved, so tests that were typed or restored stay in view."""
+        """Keep the tests' tab visible once it has unsaved input, because a hidden tab is not saved."""
         if not self._has_tests and self.is_edited(self._parts[Tab.TESTS]):
             self._has_tests = True
             self._update_tabs()
@@ -170,7 +173,10 @@ class AssignmentEditor(CourseworkEditor):
             notify_published(self.context, content.title, undo, undo_message, is_pending=sent.is_pending)
 
     async def _create_draft(self, content: Assignment) -> None:
-        """Give the rubric, tests and selection something to belong to before students can see it."""
+        """Store a new assignment as a draft.
+
+        Its rubric, tests and selected students can then be saved before students can see it.
+        """
         find = partial(find_coursework, self.session, self.work.course, self.work.plan_id)
         await require_online(self.session)
         if await find() is None:

@@ -69,7 +69,10 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class EditorData:
-    """What an editor starts from. `rubric` and `suite` hold the error's text if they cannot be read."""
+    """The stored data with which a `CourseworkEditor` fills its forms.
+
+    If the rubric or the test suite cannot be read, `rubric` or `suite` holds the error message instead.
+    """
 
     work: Coursework
     scheme: GradingScheme
@@ -106,25 +109,33 @@ async def _or_error(loading: Awaitable[T]) -> T | str:
 
 
 def _version(work: Coursework) -> object:
-    """Identify what a save replaces whole. Published content, rubrics and tests have conflict checks."""
+    """Return a value that changes when someone edits the parts that a save would overwrite.
+
+    Published content, rubrics and tests are left out, because they have their own conflict checks.
+    """
     return work.record, work.quiz_draft and work.quiz_draft.content, work.row and work.row.quiz
 
 
 class CourseworkEditor(QWidget):
-    """The save bar. It fills the editing tabs, whose input is autosaved until it is saved or discarded.
+    """Base class of the assignment and quiz editors. The widget itself is the bar with the save buttons.
+
+    It fills the editing tabs with forms, whose input is autosaved until it is saved or discarded.
 
     Attributes:
-        hidden_tabs: Filled, but not applicable with the current input.
+        hidden_tabs: The tabs that have content, but do not apply with the current settings.
     """
 
     edited = Signal()
-    """`has_changes` may be different now."""
+    """Emitted when `has_changes` may have changed."""
     saved = Signal(bool)
-    """Whether the item was published."""
+    """Emitted after a save, with True if that save published the item."""
     discarded = Signal(object)
-    """The functions that bring the input back."""
+    """Emitted when the user discards their changes, with a list of functions that undo the discard."""
     outdated = Signal()
-    """Nothing was saved, because the item has changed. A new editor restores the input on top of it."""
+    """Emitted instead of saving if the item was changed elsewhere since it was loaded.
+
+    The editor that replaces this one restores the user's input from the autosaves.
+    """
 
     def __init__(self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement) -> None:
         super().__init__()
@@ -181,9 +192,9 @@ class CourseworkEditor(QWidget):
         )
 
     def add_settings(self, title: str, form: QWidget) -> None:
-        """Fill the Settings tab with `form`, which says how the work is done, beside who gets it and when."""
+        """Fill the Settings tab with a subclass's `form` beside the audience form, and start autosaving."""
         audience = Card(self.audience, self._courses, gap=16)
-        # What its check boxes reveal must not change the number of columns.
+        # Fields that the card's check boxes reveal must not change the number of columns.
         audience.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
         columns = MasonryLayout(Card(label(title, "section"), form, gap=12), audience, min_width=COLUMN_WIDTH)
         self.tabs.fill_scrolling(Tab.SETTINGS, wrap_layout(columns), None)
@@ -200,7 +211,7 @@ class CourseworkEditor(QWidget):
             autosave.restored.connect(partial(self._on_restored, form))
 
     def attach_autosaves(self) -> None:
-        """Keep the input with the stored item from now on, instead of with the form for new items."""
+        """Rename the autosaves after a new item's plan ID, once the item has been stored."""
         for autosave in self._autosaves.values():
             autosave.move_to(f"{self.work.course}/{self.work.plan_id}")
 
@@ -262,7 +273,7 @@ class CourseworkEditor(QWidget):
         self._progress.setValue(100 * done // max(total, 1))
 
     def stop(self) -> None:
-        """Cancel its tasks and stop autosaving. Unsaved input stays in the local autosaves."""
+        """Cancel the editor's tasks and stop autosaving. Unsaved input stays in the local autosaves."""
         self.tasks.cancel()
         self.tabs.currentChanged.disconnect(self.update_bar)
         self.tabs.setEnabled(True)
@@ -333,7 +344,7 @@ class CourseworkEditor(QWidget):
         finally:
             if isValid(self):
                 self._set_busy(False)
-        # Other courses get their copies on publication, so a draft keeps that choice.
+        # Other courses get their copies only on publication, so a draft keeps the chosen courses.
         if as_draft:
             self.attach_autosaves()
         for form, autosave in self._autosaves.items():
@@ -359,7 +370,11 @@ class CourseworkEditor(QWidget):
             widget.setEnabled(not is_busy)
 
     async def load_selection(self) -> tuple[Audience, Collection[int] | None]:
-        """Return the current audience, and the selection with only the user's own changes applied to it."""
+        """Return the stored audience, and the IDs of the students to assign, or None for everyone.
+
+        The user's additions and removals are applied to the stored selection, so that a colleague's changes
+        are kept.
+        """
         work = await find_coursework(self.session, self.work.course, self.work.plan_id) or self.work
         audience = await load_audience(
             self.session, work.course, work.record, selected_only=work.content.selected_only
@@ -375,7 +390,7 @@ class CourseworkEditor(QWidget):
         return self.audience.selection != self.audience.initial_selection
 
     async def save_rule(self, rule: GradeItemRule) -> None:
-        """Store the category, if it has changed."""
+        """Save the item's gradebook rule, which holds its category, if it differs from the stored one."""
         if rule != (await load_scheme(self.session, self.work.course)).rule_for(rule.item):
             await save_item_rule(self.session, self.work.course, rule)
 

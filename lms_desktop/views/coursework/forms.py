@@ -51,7 +51,7 @@ from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 
 
 class DetailsForm(QWidget):
-    """What students read, when it is due and how it counts."""
+    """The Details tab: the text that students read, the dates and how the work is graded."""
 
     def __init__(self, host: FormHost, context: PageContext, work: Coursework, scheme: GradingScheme) -> None:
         super().__init__()
@@ -112,7 +112,11 @@ class DetailsForm(QWidget):
         self._update_fields()
 
     def set_expects_work(self, expects_work: bool) -> None:
-        """With nothing to submit, mention no lateness, and no opening or closing unless one is set."""
+        """Adapt the date fields to whether students submit anything.
+
+        If they do not, the warning about a past due date does not mention late submissions, and the opening
+        and closing dates are hidden unless one is already set.
+        """
         has_dates = self.opens.enabled.isChecked() or self.closes.enabled.isChecked()
         self._availability.setVisible(self._supports_availability and (expects_work or has_dates))
         self.due_notice.set_past_warning(
@@ -144,7 +148,11 @@ class DetailsForm(QWidget):
             field.setVisible(self.grading.currentIndex() != GradingType.UNGRADED)
 
     def with_points(self) -> Assignment:
-        """Return the loaded content with the grading type and points as entered. Raises like `value`."""
+        """Return the assignment as it was loaded, with the grading type and points from the form.
+
+        Raises:
+            InvalidInputError: The points are missing or invalid.
+        """
         grading = GradingType(self.grading.currentIndex())
         points = 0
         if grading is not GradingType.UNGRADED:
@@ -175,13 +183,14 @@ class DetailsForm(QWidget):
 
 
 class SubmissionForm(QWidget):
-    """What students submit for an assignment.
+    """The form that sets what students submit for an assignment.
 
-    A program is stored as files. It is shown as one if the assignment has tests or requires a file of code.
+    A program has no submission type of its own, and is stored as `SubmissionType.FILES`. The form shows it as
+    a program if the assignment has tests or requires a source code file.
     """
 
     PROGRAM = 2
-    """The index of this choice."""
+    """The position of the choice for a program in the "Students submit" drop-down."""
     _TYPES = (
         SubmissionType.FILES,
         SubmissionType.TEXT,
@@ -189,11 +198,11 @@ class SubmissionForm(QWidget):
         SubmissionType.PAPER,
         SubmissionType.NONE,
     )
-    """The type that each choice is stored as."""
+    """The `SubmissionType` that is stored for each choice of the drop-down, in order."""
 
     type_changed = Signal()
     type_chosen = Signal()
-    """The user changed it, as opposed to an autosave that was restored."""
+    """Emitted when the user picks a submission type, but not when an autosave restores one."""
 
     def __init__(self, host: FormHost, context: PageContext, work: Coursework, *, has_tests: bool) -> None:
         super().__init__()
@@ -244,7 +253,7 @@ class SubmissionForm(QWidget):
         )
 
     def _suggest_files(self) -> None:
-        """Require a Python file of a program, and take that back if the user chooses something else."""
+        """Require "*.py" while the assignment asks for a program, unless the user typed a requirement."""
         field = self._files.files
         suggestion = format_requirements([RequiredFile(("*.py",))])
         if field.text().strip() in ("", suggestion):
@@ -264,7 +273,7 @@ class SubmissionForm(QWidget):
 
 
 class TopicForm(QWidget):
-    """When classmates can read a student's post."""
+    """The form that sets when classmates can read a student's post in a discussion."""
 
     def __init__(self, work: Coursework) -> None:
         super().__init__()
@@ -303,7 +312,7 @@ class QuizSettingsForm(SettingsFields):
     """How a quiz is taken. Some settings are fixed once it is published."""
 
     medium_changed = Signal()
-    """`is_on_paper` has changed."""
+    """Emitted when the quiz is switched between paper and computers (`is_on_paper`)."""
 
     def __init__(self, context: PageContext, work: Coursework, settings: QuizSettings) -> None:
         super().__init__("coursework", settings)
@@ -347,7 +356,7 @@ class QuizSettingsForm(SettingsFields):
         self._notice.set_message(*self._find_notice())
 
     def _find_notice(self) -> tuple[str, str]:
-        """Return a text and its colour tone."""
+        """Return the (text, tone) of the notice that explains the consequences of the current settings."""
         if self._is_published:
             running = _("Attempts in progress get a longer time limit, but never a shorter one.")
             fixed = _("To change the questions or a disabled setting, unpublish the quiz or duplicate it.")
@@ -366,7 +375,7 @@ class QuizSettingsForm(SettingsFields):
 
 
 class AudienceForm(QWidget):
-    """Whom the work is for and, until it is published, when they get it."""
+    """The form that sets which students get the work and, for unpublished work, when it is published."""
 
     def __init__(self, context: PageContext, work: Coursework, audience: Audience) -> None:
         super().__init__()

@@ -65,12 +65,14 @@ _NEW_TITLES = {
 
 
 class CourseworkPage(Page):
-    """Everything about one assignment or quiz, in tabs. Teaching assistants get no editing tabs.
+    """The staff's tabbed page for one assignment or quiz. Teaching assistants get no editing tabs.
 
-    The route "coursework" has a course as `key` and a plan ID as `item`, or only an assignment's ID as `key`.
-    "edit_coursework" opens its Details. "new_assignment", "new_quiz" and "new_discussion" have a course, and
-    optionally a `Placement`. "quiz_question" has a published quiz as `key` and the index of a question to
-    select. "review_posts" has a published topic as `key`, and lists its posts that await a decision.
+    Routes:
+        coursework: `key` is a course ID and `item` a plan ID, or `key` alone is an assignment ID.
+        edit_coursework: The same, but opens the Details tab.
+        new_assignment, new_quiz, new_discussion: `key` is a course ID, and `item` an optional `Placement`.
+        quiz_question: `key` is a published quiz's ID, and `item` the index of the question to select.
+        review_posts: `key` is a published discussion's ID. Lists the posts that await a decision.
     """
 
     reload_on = (
@@ -204,7 +206,11 @@ class CourseworkPage(Page):
                 self._requested_question = None
 
     async def _find_paper_step(self, work: Coursework, course: CourseRow) -> QPushButton | None:
-        """An assignment need not be printed from the app, but a quiz must."""
+        """Return the button for the next step of work on paper that has no scripts yet, or else None.
+
+        That is Print for a quiz that has not been printed, and otherwise Scripts. Unlike a quiz, an
+        assignment does not have to be printed from the app.
+        """
         session = self.session
         if work.row is None or not work.row.content.is_on_paper or await has_scripts(session, work.record):
             return None
@@ -358,7 +364,7 @@ class CourseworkPage(Page):
         )
 
     async def _restore(self) -> None:
-        """Store the deleted draft again. The new editor restores the input on top of it."""
+        """Recreate a draft that was deleted while it was open, and reopen it with the user's input."""
         work = self.work
         session = self.session
         assert work is not None
@@ -382,7 +388,10 @@ class CourseworkPage(Page):
         self.refresh()
 
     def _mark_primary_action(self) -> None:
-        """Grading is the primary action, unless there is something to save or start, or a step on paper."""
+        """Highlight the button for the next step: printing, scanning or scoring on paper, or grading.
+
+        None of them is highlighted while the user is editing or supervising an exam.
+        """
         tab = self.tabs.currentIndex()
         is_editing = tab in EDIT_TABS or (self.editor is not None and self.editor.has_changes)
         quiz = self.work.row.quiz if self.work and self.work.row else None
@@ -421,7 +430,7 @@ class CourseworkPage(Page):
                 tab.on_changes(changes)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """Students' work changes only the results and the next step."""
+        """Reload only the results and the next step if just students' work changed, and otherwise all."""
         if changes.students is None or changes.select(Changes.COURSES | Changes.PEOPLE):
             await self.load()
             return
@@ -447,12 +456,15 @@ def _is_practice(work: Coursework) -> bool:
 
 
 def _is_final(work: Coursework) -> bool:
-    """A quiz draft's points and audience are settled when it is published."""
+    """Return whether the item's points and audience are known. A quiz's are fixed only on publication."""
     return bool(work.record) and work.quiz_draft is None
 
 
 def _list_facts(work: Coursework, zone: str) -> list[str]:
-    """Return the dates, points and audience. Once it is published, its state says when it opens."""
+    """Return phrases that summarise an item's dates, points and audience.
+
+    The opening time of a published item is left out, because its status label gives it.
+    """
     content = work.content
     facts = []
     if content.opens is not None and work.row is None:
@@ -484,7 +496,7 @@ def _find_warning(work: Coursework, course: CourseRow, data: EditorData | None) 
 
 
 def _describe_state(work: Coursework, zone: str) -> tuple[str, str]:
-    """Return a label and its colour tone."""
+    """Return the (text, tone) of the item's status label."""
     if work.scheduled_at is not None:
         return _("Scheduled for {time}").format(
             time=format_datetime(work.scheduled_at, zone, now_ms())

@@ -13,7 +13,11 @@ from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
 
 
 def can_print(page: Page, work: Coursework, course: CourseRow) -> bool:
-    """Return whether it is published and either on paper, or a graded quiz that the user can move there."""
+    """Return whether to offer the Print command for an assignment or quiz.
+
+    The item must be published and not archived. It must also be on paper already, or be a graded quiz that
+    the user may switch to paper.
+    """
     row = work.row
     if row is None or row.archived or course.archived:
         return False

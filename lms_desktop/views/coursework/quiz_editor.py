@@ -31,7 +31,10 @@ from lms_desktop.views.screen.page import Page
 
 
 class QuizEditor(CourseworkEditor):
-    """Adds the quiz settings and Questions. `bank` must be loaded unless the quiz is published."""
+    """The editor of a quiz, which adds the quiz settings and, until publication, the Questions tab.
+
+    For an unpublished quiz, the caller must have loaded the question `bank`.
+    """
 
     def __init__(
         self, page: Page, tabs: CourseworkTabs, data: EditorData, place: Placement, bank: ItemBank

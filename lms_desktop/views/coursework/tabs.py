@@ -14,7 +14,7 @@ from lms_desktop.views.widgets.direction import logical_margins
 
 
 class Tab(IntEnum):
-    """In display order. Each page shows only those that apply."""
+    """The tabs of the coursework page, in display order. A page shows only the tabs that apply."""
 
     ATTEMPTS = 0
     RESULTS = 1
@@ -43,7 +43,11 @@ EDIT_TABS = frozenset(tab for tab in Tab if Tab.DETAILS <= tab <= Tab.SETTINGS)
 
 
 class CourseworkTabs(QTabWidget):
-    """Every `Tab` keeps its index, so that the selection survives a reload and going back."""
+    """The coursework page's tab widget.
+
+    Unused tabs are hidden instead of removed. Every `Tab` therefore keeps its index, and the selected tab
+    survives a reload and the Back button.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -58,7 +62,7 @@ class CourseworkTabs(QTabWidget):
         return super().minimumSizeHint().expandedTo(QSize(0, MIN_HEIGHT))
 
     def _fit_current(self, current: int) -> None:
-        """Keep a wide tab from making the others scroll."""
+        """Size the widget by the current tab only, so that a wide tab does not make the others scroll."""
         for tab in Tab:
             policy = QSizePolicy.Policy.Preferred if tab == current else QSizePolicy.Policy.Ignored
             self.widget(tab).setSizePolicy(policy, policy)
@@ -76,7 +80,7 @@ class CourseworkTabs(QTabWidget):
         self.fill(tab, page)
 
     def hide_empty(self, *also: Tab) -> None:
-        """Show only the tabs that have content, except `also`."""
+        """Hide the tabs that have no content and those in `also`, and show the rest."""
         shown = [tab for tab in Tab if self.widget(tab).layout().count() and tab not in also]
         current = self.currentIndex()
         for tab in Tab:
@@ -87,7 +91,7 @@ class CourseworkTabs(QTabWidget):
 
     @contextmanager
     def showing_errors(self, tab: Tab) -> Iterator[None]:
-        """Open `tab` if the block finds its input invalid."""
+        """Switch to `tab` if the `with` block raises `InvalidInputError`."""
         try:
             yield
         except InvalidInputError:

@@ -1,4 +1,4 @@
-"""What a user can do to a topic and its posts."""
+"""The actions on a topic (a class discussion) and its posts: replying, editing and moderating."""
 
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from functools import partial
@@ -23,8 +23,8 @@ class TopicActions:
     """Runs the actions of one topic, and reports their results.
 
     Args:
-        parent: Of its dialogs.
-        show_post: Reloads the posts, and shows the one with this ID.
+        parent: The parent widget for dialogs.
+        show_post: Reloads the posts, and shows the post with the given ID.
     """
 
     def __init__(
@@ -112,7 +112,7 @@ class TopicActions:
     # Staff
 
     def approve(self, row: TopicPostRow) -> None:
-        """Approve the version that is on screen."""
+        """Approve the version of a post that is on screen, so that classmates can read it."""
         write = moderation.approve_posts(self._session, assignment=self._assignment, rows=[row])
         self._start(write, _("Post approved"))
 
@@ -133,7 +133,7 @@ class TopicActions:
         self._start(write, done, partial(self.set_hidden, row, not hidden))
 
     def dismiss_reports(self, row: TopicPostRow) -> None:
-        """Keep a reported post."""
+        """Dismiss the reports against a post, without hiding the post."""
         write = moderation.dismiss_reports(self._session, assignment=self._assignment, version=row.version)
         self._start(write, _("Report dismissed"))
 
@@ -172,7 +172,7 @@ class TopicActions:
         self._start(write, _("Discussion locked") if locked else _("Discussion unlocked"))
 
     def reveal(self) -> None:
-        """Ask whether to reveal the posts, and do so."""
+        """After a confirmation, let students read each other's posts. This cannot be undone."""
         message = _(
             "Students can then read every post that is not hidden, and new posts at once. "
             "This cannot be undone."

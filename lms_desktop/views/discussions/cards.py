@@ -69,7 +69,10 @@ class PostCardState:
 
 
 class TopicPostCard(QWidget):
-    """One post with its author, status and actions. `moved` gives the pixels by which it has moved down."""
+    """One post with its author, status and actions.
+
+    When the card changes position, it emits `moved` with the distance downwards in pixels.
+    """
 
     moved = Signal(int)
 
@@ -136,7 +139,10 @@ class TopicPostCard(QWidget):
         return [pill(text, tone) for applies, text, tone in marks if applies]
 
     def _add_text(self, card: Card) -> list[QPushButton]:
-        """Return the link that expands a shortened post. One that awaits a decision is shown in full."""
+        """Add the post's text to `card`, and return a list with the "Show more" link if it is shortened.
+
+        A post that is reported or awaits approval is always shown in full.
+        """
         post = self.state.post
         if post.problem:
             card.body.addWidget(label(post.problem, "muted", wrap=True))

@@ -49,7 +49,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 MAX_WIDTH: Final = 900
 STUDENT_EDITOR_LINES: Final = 4
 SCROLL_DELAY_MS: Final = 50
-"""Lets new cards get their place before the page scrolls to one."""
+"""The delay before scrolling to a post, during which Qt lays out the new cards."""
 _FILTER_TITLES: Final = {
     PostFilter.ALL: N_("All posts"),
     PostFilter.TO_REVIEW: N_("Posts to review"),
@@ -151,11 +151,13 @@ class PostPager(QWidget):
 
 
 class DiscussionPanel(QWidget):
-    """The posts of a topic, for a `ScrollPage` of `page`. That calls `load` after `Changes.DISCUSSIONS`.
+    """Shows the posts of a class discussion, and the form for a new post.
+
+    The owning `page` must put the panel inside a `ScrollPage`, and call `load` after `Changes.DISCUSSIONS`.
 
     Args:
         only: The initial filter.
-        post: Scroll to this post at first.
+        post: The ID of a post to scroll to at first, or 0.
     """
 
     def __init__(

@@ -12,7 +12,7 @@ from lms_desktop.views.widgets.common import ScrollPage, find_ancestor, vbox
 from lms_desktop.views.widgets.focus import release_focus
 
 SETTLE_MS: Final = 300
-"""How long after an update a card's movement is taken to be its result."""
+"""For this long after an update, the list scrolls to keep the card that is being read in place."""
 
 
 class TopicPostList(QWidget):

@@ -21,7 +21,10 @@ from lms_desktop.text.markdown import IMAGE_URL, ITEM_URL, image_markdown
 MAX_PASTED_CHARS: Final = 200_000
 MAX_PASTED_IMAGES: Final = 100
 OWN_HTML: Final = '<meta name="generator" content="lms-desktop">'
-"""Marks what the editor has copied. Its relative image URLs name attachments."""
+"""The tag that marks clipboard HTML as copied from this editor.
+
+In such HTML, relative image URLs refer to stored attachments.
+"""
 _MAX_HTML_TAGS: Final = 100_000
 _QUICK_HTML_TAGS: Final = 1_500
 _MAX_BITMAP_SIDE: Final = 4_000
@@ -35,10 +38,11 @@ ImageSaver = Callable[[bytes], Awaitable[str]]
 
 
 class Pasted(NamedTuple):
-    """A copy of the clipboard's content. Of `images`, `html` and `text`, the first that is set counts.
+    """A copy of the clipboard's content. The first of `images`, `html` and `text` that is set is pasted.
 
     Attributes:
-        package: LibreOffice's OpenDocument copy, which counts instead if it holds more.
+        package: The OpenDocument data that LibreOffice puts on the clipboard. It is pasted instead if it
+            holds more content.
     """
 
     text: str = ""
@@ -48,7 +52,7 @@ class Pasted(NamedTuple):
 
     @property
     def is_slow(self) -> bool:
-        """Whether it needs `convert_with_images`."""
+        """Whether the content has images or much HTML, and so needs the async `convert_with_images`."""
         has_images = self.images or self.package or re.search(r"(?i)data:|file:|<svg", self.html)
         return bool(has_images) or self.html.count("<") > _QUICK_HTML_TAGS
 
@@ -131,7 +135,10 @@ async def convert_with_images(
 
 
 def _office_image(url: str) -> Path | None:
-    """Allow only the temporary files of word processors, because a web page can name any file or share."""
+    """Return the path of a pasted image's URL if it is a word processor's temporary file, or else None.
+
+    Other paths are refused, because HTML from a web page could name any local file or network share.
+    """
     name = QUrl(url.replace("\\", "/")).toLocalFile()
     temporary = Path(tempfile.gettempdir()).resolve()
     if not name or "\0" in name or Path(name).anchor.lower() != temporary.anchor.lower():

@@ -89,7 +89,7 @@ def indent(cursor: QTextCursor, step: int) -> bool:
 
 
 def _sibling(block: QTextBlock, depth: int) -> QTextBlock:
-    """Return the item that a paragraph would follow at this depth, or an invalid block."""
+    """Return the list item at `depth` that precedes a paragraph, or an invalid block if there is none."""
     frame = QTextCursor(block).currentTable()
     start = frame.cellAt(block.position()).firstPosition() if frame else 0
     while block.position() > start and style_of(block := block.previous()).depth >= depth:
@@ -273,7 +273,7 @@ def insert_column(cursor: QTextCursor, *, after: bool) -> None:
 
 
 def _reset_cell(cell: QTextTableCell, *, header: bool) -> None:
-    """Qt gives a new cell the formats of its neighbour."""
+    """Reset the style of a new table cell, because Qt copies the formats of its neighbour into it."""
     if cell.firstPosition() == cell.lastPosition():
         set_style(cell.firstCursorPosition().block(), ParagraphStyle())
         style_cell(cell, header=header)

@@ -43,7 +43,10 @@ TEMPLATES = (
 
 
 def _draft_name(field: QWidget, span: Span) -> str:
-    """An element has no ID, so its field and its content identify it."""
+    """Return the autosave name for a dialog that edits a formula, image or link.
+
+    These elements have no ID, so the name combines the field's name with a hash of the element's content.
+    """
     content = repr((span.text, span.src, span.href))
     return f"{field.objectName()}/{sha256(content.encode()).hexdigest()}"
 

@@ -42,7 +42,7 @@ LIST_STYLES: Final = {
     "i": QTextListFormat.Style.ListLowerRoman,
     "I": QTextListFormat.Style.ListUpperRoman,
 }
-"""By a list's first marker."""
+"""Qt's style for each kind of list, keyed by the marker of the list's first item."""
 MAX_COLUMNS: Final = 50
 RTL_PROPERTY: Final = "in_rtl"
 """A Qt property that is true on the document of a right-to-left course."""
@@ -59,7 +59,7 @@ _BORDER: Final = QColor(128, 128, 128, 130)
 
 
 class ParagraphStyle(NamedTuple):
-    """What a paragraph is.
+    """The kind of a paragraph, and how deeply it is nested.
 
     Attributes:
         tag: p, h1 to h6, pre (one line of code) or hr.

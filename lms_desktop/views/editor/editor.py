@@ -55,13 +55,13 @@ TABLE_COMMANDS: dict[str, tuple[str, Callable[[QTextCursor], None]]] = {
 
 
 class EditorArea(EditorHost):
-    """A toolbar above `body`. It acts on the `RichTextEdit` in there that last had the focus.
+    """A formatting toolbar above `body`, a widget that contains one or more `RichTextEdit` fields.
 
-    The toolbar is one tab stop, in which the arrow keys move. It is disabled if a field for plain text has
-    had the focus since.
+    The toolbar acts on the field that last had the focus, and is disabled after the focus moves to a plain
+    text field. It is one tab stop, within which the arrow keys move.
 
     Args:
-        field: The main field, after which the buttons are named.
+        field: The main field, from which the buttons' object names are derived.
     """
 
     def __init__(self, context: PageContext, course: int, field: RichTextEdit, body: QWidget) -> None:

@@ -86,7 +86,7 @@ T = TypeVar("T")
 
 
 class EditorHost(QWidget):
-    """What the fields inside this widget share.
+    """A container that holds the state shared by the `RichTextEdit` fields inside it.
 
     Attributes:
         course: Where images are stored and links lead, or 0 for the whole school.
@@ -96,7 +96,7 @@ class EditorHost(QWidget):
     """
 
     activated = Signal(QWidget)
-    """A field has received the focus."""
+    """Emitted with a field when it receives the focus."""
 
     def __init__(self, context: PageContext, course: int) -> None:
         super().__init__()
@@ -125,7 +125,11 @@ class EditorHost(QWidget):
 
 
 def _is_block_rtl(block: QTextBlock, in_rtl: bool) -> bool:
-    """Editable text has no isolates, so a line of arithmetic must run from left to right as a whole."""
+    """Return whether a paragraph should run from right to left. `in_rtl` is the course's direction.
+
+    Editable text contains no Unicode bidi isolates, so a line of arithmetic must run from left to right as a
+    whole, even in a right-to-left course.
+    """
     text = block.text()
     if style_of(block).tag == "pre":
         return False
@@ -241,7 +245,10 @@ class RichTextEdit(QTextEdit):
         self.input_changed.emit()
 
     def _update_directions(self) -> None:
-        """Turn the paragraphs whose direction has changed. After Undo, that would discard Redo."""
+        """Set each paragraph's direction to match its text.
+
+        Does nothing while Redo is available, because any edit would discard the redo history.
+        """
         document = self.document()
         in_rtl = bool(document.property(RTL_PROPERTY))
         self._has_had_rtl = self._has_had_rtl or in_rtl or has_right_to_left(document.toRawText())
@@ -331,7 +338,10 @@ class RichTextEdit(QTextEdit):
         self.insert_pasted(read_clipboard(data))
 
     def insert_pasted(self, pasted: Pasted, *, describe: bool = False) -> None:
-        """Replace the selection. With `describe`, an image's dialog opens once it has been inserted."""
+        """Replace the selection with pasted content.
+
+        With `describe`, the dialog for an image's alt text opens once the image has been inserted.
+        """
         if pasted.text and (self.is_source or style_of(self.textCursor().block()).tag == "pre"):
             pasted = Pasted(pasted.text)
         try:
@@ -348,7 +358,10 @@ class RichTextEdit(QTextEdit):
             self.host.banner.set_message(f"{error.message} {error.hint}", "warning")
 
     def _paste_with_progress(self, pasted: Pasted, describe: bool) -> None:
-        """The dialog is modal, so that the form cannot be saved without what is being pasted."""
+        """Convert and insert pasted content in the background, while showing a progress dialog.
+
+        The dialog is modal, so that the form cannot be saved before the content has been inserted.
+        """
         host = self.host
         bar = named(QProgressBar(maximum=0, textVisible=False), "paste_dialog.progress", _("Progress"))
         dialog = Dialog(

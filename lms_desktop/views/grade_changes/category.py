@@ -29,7 +29,7 @@ class CategoryField(DropDown):
         self.setCurrentIndex(len(self._names) if self._initial is None else self._initial)
 
     async def value(self) -> tuple[GradeItemRule, GradingScheme]:
-        """Return the item's rule with the user's choice, and the current scheme.
+        """Return the item's gradebook rule with the chosen category, and the current grading scheme.
 
         Raises:
             InvalidInputError: A colleague has changed the categories. The field now lists the new ones.

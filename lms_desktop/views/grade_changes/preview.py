@@ -79,7 +79,10 @@ class ChangesTable(QWidget):
     async def preview_grade(
         self, context: PageContext, row: GradingRow, grade: GradeContent, *edits: Edit
     ) -> None:
-        """Show the result of releasing one grade, under the row's name, which may be a pseudonym."""
+        """Preview the effect of releasing one student's grade, together with any further `edits`.
+
+        The student is shown as `row.name`, which is a pseudonym while names are hidden.
+        """
         release = set_grades(row.assignment, [(row, grade)])
         changes = await preview_changes(context.session, row.course, release, *edits, student=row.student)
         self.show_changes([change._replace(name=row.name, title="") for change in changes])
@@ -133,7 +136,10 @@ async def confirm_changes(
 async def confirm_edits(
     parent: QWidget, context: PageContext, course: int, *edits: Edit, note: str = "", student: int = 0
 ) -> None:
-    """Ask the user to accept what `edits` would change. Pass `student` if they concern nobody else."""
+    """Ask the user to accept the effect of `edits` on grades. Declining cancels the calling task.
+
+    If the edits affect only one student, pass that student's ID as `student`.
+    """
     if edits:
         changes = await preview_changes(context.session, course, *edits, student=student)
         await confirm_changes(parent, context, changes, note=note)
@@ -198,10 +204,13 @@ async def confirm_new_maximum(
     *,
     note: str = "",
 ) -> bool | None:
-    """Offer to rescale a column's grades or keep their points, with a preview of `edits(rescale)`.
+    """Ask whether to rescale a column's grades after a change to its points possible.
+
+    Args:
+        edits: Given whether to rescale, returns the edits whose effect is previewed.
 
     Returns:
-        Whether to rescale, or None if there are no points to ask about.
+        True to rescale the grades, False to keep their points, or None if nobody has points yet.
     """
     book = await load_baseline(context.session, course)
     now = await context.session.now_ms()

@@ -32,11 +32,12 @@ def _content(line: ReleaseLine) -> GradeContent:
 
 
 class ReleaseDialog(Dialog):
-    """Previews and confirms a release, to all students who are ready or to some of them.
+    """Previews and confirms the release of grades, to all students who are ready or to some of them.
 
     Args:
-        already_released: The students whose grade is unchanged.
-        student: The only one to select at first. By default, all are, unless their script needs a check.
+        already_released: The students whose grade has not changed since its release.
+        student: The only student to select at first. By default everyone who is ready is selected, except
+            students whose scanned script needs checking.
     """
 
     def __init__(
@@ -75,7 +76,8 @@ class ReleaseDialog(Dialog):
         self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))
         self.add(_script_banner(preview))
         self.add(self.table, actions)
-        if any(line.row.is_on_paper for line in preview.lines):  # Requests are on without anyone choosing so.
+        # Work on paper accepts regrade requests by default, so tell the user.
+        if any(line.row.is_on_paper for line in preview.lines):
             self._regrades = label("", "muted")
             self.add(self._regrades)
             self.tasks.start(self._load_regrade_window(), on_error=self.show_error)
@@ -311,7 +313,10 @@ def describe_unconfirmed_pages(student: GradingRow) -> str:
 
 
 def script_update_banner(student: GradingRow) -> Banner:
-    """Say what updating a released grade does to the student's script. It is hidden if nothing."""
+    """Return a banner that says how a regrade affects the scanned script that the student sees.
+
+    It is hidden unless the script has changed since its release or has unconfirmed pages.
+    """
     is_changed = student.is_script_changed_since_release and student.has_script
     changed = _("The student also gets the changed script.") if is_changed else ""
     return Banner(f"{changed} {describe_unconfirmed_pages(student)}".strip(), "warning")

@@ -54,12 +54,15 @@ SIDE_WIDTH = 330
 
 
 class CourseGradesPage(Page):
-    """The route's key is the course. Its item is the student, who defaults to the user."""
+    """Shows one student's grades in a course, and how their total is calculated.
+
+    `route.key` is the course ID. `route.item` is the student's ID, and defaults to the signed-in user.
+    """
 
     reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PEOPLE
     _year: Gradebook
     _book: Gradebook
-    """The selected period of `_year`."""
+    """The gradebook of the selected term, or of the whole year."""
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)

@@ -58,7 +58,10 @@ from lms_desktop.views.widgets.tables import CellCheck, Column, Table
 
 
 class ManualColumnDialog(Dialog):
-    """Adds a manual column, or edits `item`. A new one is offered `term`."""
+    """Adds a manual column (a grade without an assignment) to the gradebook, or edits `item`.
+
+    `term` is the ID of the term to preselect for a new column.
+    """
 
     def __init__(
         self,

@@ -155,7 +155,8 @@ class AcceptGradesDialog(Dialog):
         mapping = {item: int(box.currentData()) for item, box in self._columns.items() if box.currentData()}
         if self._columns and not mapping:
             raise InvalidInputError(_("Choose a column for at least one grade."))
-        transfer = await api.open_offer(context.session, offer)  # An earlier try may have done a part.
+        # Reload the offer, because an earlier attempt may have transferred some of the grades.
+        transfer = await api.open_offer(context.session, offer)
         if self._extra_time is None or not self._extra_time.isChecked():
             transfer = replace(transfer, extra_percent=0)
         await confirm_edits(

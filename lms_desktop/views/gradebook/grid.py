@@ -40,7 +40,7 @@ from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.view_state import TableViewState, ViewStateMixin, pop_view_state
 
 FIRST_ITEM_COLUMN = 1
-"""In a course without terms. Each term's total adds a column before it."""
+"""The index of the first grade column in a course without terms. Each term's total shifts it by one."""
 TOTAL_WIDTH = 104
 CELL_MARGIN = 3
 LOADING = "…"
@@ -51,7 +51,7 @@ _EDIT_ROLE = _Role.EditRole
 
 
 def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | None]:
-    """Return a cell's text and the tone of its background. A released grade has none."""
+    """Return a grade cell's text and background tone. The tone is None for an ordinary released grade."""
     mark = cell.latest
     tone = "danger" if cell.has_conflict else "warning" if cell.is_draft else None
     if mark.exempt:
@@ -127,14 +127,16 @@ def _sort_key(points: int | None) -> int:
 
 
 class GradebookModel(RowsModel[GradebookLine]):
-    """A gradebook's lines. Emits `edited(CellEdit)` when the user changes a cell.
-
-    Emits `reverted((student, item ID))` when a failed edit is replaced with the saved grade, and
-    `cleared(edit, inverse)` instead of `edited` when an entry is deleted. `inverse` is for `take_undo`.
+    """The table model of a gradebook, with one row per student.
 
     Attributes:
+        edited: Emitted with a `CellEdit` when the user changes a cell.
+        cleared: Emitted instead of `edited` when the user deletes a grade, with the edit and its inverse.
+            Pass the inverse to `take_undo` to bring the grade back.
+        reverted: Emitted with (student, item ID) when a failed edit is replaced with the saved grade.
         unsaved: Edits by (student, item ID), which are displayed until the ledger has them.
-        has_queued_edits: Cells may be out of date, so even an entry that equals its cell is saved.
+        has_queued_edits: Whether earlier edits are still queued. Cells may then be out of date, so even an
+            entry that equals its cell is saved.
     """
 
     edited = Signal(object)
@@ -151,7 +153,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         self._undo: deque[CellEdit] = deque(maxlen=MAX_UNDO)
 
     def set_columns(self, book: Gradebook) -> None:
-        """Replace the columns and remove all rows. The students will return in the same order."""
+        """Replace the columns and remove all rows, remembering the students' order for the next rows."""
         if self._sorted_by is not None:
             places = {line.student: place for place, line in enumerate(self.rows)}
             column: Column[GradebookLine] = Column(
@@ -248,7 +250,7 @@ class GradebookModel(RowsModel[GradebookLine]):
         super().sort(column, order)
 
     def hold_order(self) -> None:
-        """Move no row until the next sort, not even one that has yet to load."""
+        """Freeze the order of the rows until the next sort, including rows whose grades are still loading."""
         self._is_order_in_use = True
 
     def item_number(self, index: Index) -> int | None:
@@ -289,7 +291,10 @@ class GradebookModel(RowsModel[GradebookLine]):
         return self.data(index, _EDIT_ROLE) or (UNREADABLE_MARKER if is_unreadable else "")
 
     def enter(self, index: Index, text: str, before: GradebookCell | None = None) -> None:
-        """Enter text in a grade cell. `before` is the cell as the user saw it, if it may have changed."""
+        """Apply text that the user entered in a grade cell.
+
+        Pass the cell as the user saw it as `before`, if it may have been reloaded since.
+        """
         if (number := self.item_number(index)) is None:
             return
         edit = parse_edit(self.book, self.row_at(index.row()), number, text)
@@ -314,7 +319,10 @@ class GradebookModel(RowsModel[GradebookLine]):
         self._undo = deque((step for step in self._undo if step is not inverse), MAX_UNDO)
 
     def take_undo(self, inverse: CellEdit | None = None) -> CellEdit | None:
-        """Return the edit to save in order to undo the last entry, or `inverse` unless it has been used."""
+        """Remove a step from the undo history, and return the edit that the caller must save to undo it.
+
+        The step is `inverse` if given, and otherwise the latest. Returns None if it is not in the history.
+        """
         inverse = next((step for step in reversed(self._undo) if inverse is None or step is inverse), None)
         if inverse is not None:
             self.forget_undo(inverse)

@@ -281,7 +281,8 @@ class GradebookPage(Page, ViewStateMixin):
 
     def on_changes(self, changes: ChangeSet) -> None:
         super().on_changes(changes)
-        if changes.areas & Changes.COURSES:  # an offer is a change in the course that it comes from
+        # An offer of grades is reported as a change in the offering course, not in this one.
+        if changes.areas & Changes.COURSES:
             self.tasks.start(self._load_offers(), key="offers")
 
     async def apply_changes(self, changes: ChangeSet) -> None:
@@ -338,7 +339,7 @@ class GradebookPage(Page, ViewStateMixin):
         self._outdated.set_message(" ".join(messages), "warning")
 
     def _next_batch(self, size: int) -> list[GradebookLine]:
-        """Return stale lines, starting at the top of the viewport."""
+        """Return the next students' rows that need loading, starting at the top of the viewport."""
         lines = self.table.rows.rows
         top = max(self.table.rowAt(0), 0)
         return list(
@@ -371,9 +372,10 @@ class GradebookPage(Page, ViewStateMixin):
             raise
 
     async def _save(self, edit: CellEdit, inverse: CellEdit | None) -> bool:
-        """Save one cell, even if the page closes meanwhile. A failed entry stays in its cell.
+        """Save one cell, even if the page closes meanwhile, and return whether that succeeded.
 
-        A deletion comes with its `inverse`. If it fails, the cell shows its grade again.
+        Text that could not be saved stays in its cell. For a deletion, `inverse` is the edit that undoes it,
+        and after a failure the cell shows its grade again.
         """
         key = (edit.student, edit.item.id)
         unsaved = self.table.rows.unsaved
@@ -530,7 +532,10 @@ class GradebookPage(Page, ViewStateMixin):
         self.context.navigate(Route("term_grades", self._course, _("Term grades"), term))
 
     def _open_cell(self) -> None:
-        """Open a cell's submission or editor. The username opens the first ungraded submission."""
+        """Open what the current cell stands for: the grading page, a cell editor or the student's grades.
+
+        The Username cell opens the student's first submission that needs grading.
+        """
         index = self.table.currentIndex()
         item = self._selected_item()
         line = self.table.rows.row_at(index.row())

@@ -1,4 +1,4 @@
-"""The gradebook's notice about changes to the scheme that a colleague replaced unseen."""
+"""The gradebook's warning that a colleague overwrote edits to the grading scheme without seeing them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ from lms_desktop.views.widgets.common import Banner, menu_button
 
 
 class SchemeConflictBanner(Banner):
-    """Shows one conflict at a time, and is hidden if there is none."""
+    """Offers to restore overwritten edits to the grading scheme, or to keep the current scheme.
+
+    It shows one conflict at a time, and is hidden if there is none.
+    """
 
     def __init__(self, page: Page) -> None:
         entries = [

@@ -140,7 +140,7 @@ class CategoriesEditor(QWidget):
         )
 
     def rules(self) -> tuple[GradeItemRule, ...]:
-        """Return the rules that were saved before or differ from the default."""
+        """Return the per-item grading rules to save: those already stored, and those that are not default."""
         return tuple(
             rule
             for rule in self._rules.values()

@@ -24,7 +24,10 @@ PERIOD_CHARACTERS = 12
 
 
 class PeriodSelector(DropDown, ViewStateMixin):
-    """Chooses the whole year or a term. Its data is the term's ID or None. It is hidden without terms."""
+    """A drop-down for the period to show. `currentData()` is a term's ID, or None for the whole year.
+
+    It is hidden if the gradebook has no terms.
+    """
 
     def __init__(self, object_name: str) -> None:
         super().__init__(object_name, _("Term"))
@@ -48,7 +51,10 @@ class PeriodSelector(DropDown, ViewStateMixin):
 
 
 class TermField(DropDown):
-    """Chooses the term of an item, or of a new manual column. Its data is a `GradeItemRule.term`."""
+    """A drop-down for the term in which a gradebook item or a new manual column counts.
+
+    `currentData()` is a term's ID, `NO_TERM`, or None to let the due date decide.
+    """
 
     def __init__(
         self, object_name: str, accessible_name: str, book: Gradebook, item: GradeItem | None

@@ -103,9 +103,10 @@ class GradeAutosaver:
         return replace(row, autosaved=content)
 
     def on_grading_list_loaded(self, rows: tuple[GradingRow, ...], *, is_stale: bool) -> None:
-        """Forget the edits that a reloaded grading list already reflects.
+        """Forget the local edits that a reloaded grading list already contains.
 
-        Unless the grading list is stale, also forget acknowledged edits, which may have lost a conflict.
+        A list `is_stale` if it predates the latest save. If it is current, edits whose save has finished are
+        forgotten too, even if the list differs: they may have lost a conflict with a colleague's.
         """
         for row in rows:
             known = (grade_content(row), None if is_stale else self._acknowledged.get(row.student))

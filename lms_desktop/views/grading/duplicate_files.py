@@ -41,7 +41,10 @@ class DuplicateFilesBanner(Banner):
         self._duplicates: tuple[DuplicateFile, ...] = ()
 
     async def load_starter(self, row: AssignmentRow) -> None:
-        """Load the files that `set_grading_list` ignores. If they are unavailable, grading continues."""
+        """Load the files that staff handed out, so that they are not flagged as duplicates.
+
+        If the files are unavailable, grading continues without them.
+        """
         if row.revision != self._revision:
             self._starter = await load_distributed_files(self._context.session, row.assignment)
             self._revision = row.revision

@@ -177,7 +177,10 @@ class GradingForm(QWidget):
         name_button.lower()  # `tab_order` follows the order of children
 
     def _create_feedback_area(self) -> QWidget:
-        """Return the feedback with the points' error, which borrows its space instead of moving the field."""
+        """Build the feedback field, with the error banner for the points above it.
+
+        An error takes its space from the feedback field, so that the points field does not move.
+        """
         caption = _caption(_("Feedback (&C)"), self.feedback)
         self.feedback.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Ignored)
         heading = hbox(caption, None, self._adjustment)
@@ -359,7 +362,7 @@ class GradingForm(QWidget):
         self._on_edit()
 
     def change_version(self, student: GradingRow) -> None:
-        """Show a row in which another version counts, and treat that as a user edit."""
+        """Show the student after the grader has chosen another version to grade. This counts as an edit."""
         self.update_row(student)
         self._on_edit()
         if student.released is not None:

@@ -282,7 +282,10 @@ class GradingPage(Page):
         )
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """After submissions, reload only their students and the selected one, who may have an autosave."""
+        """After student activity, reload only the affected rows. After other changes, reload the list.
+
+        The selected student's row is always reloaded, because it may have a local autosave.
+        """
         grading_list = self.menu.grading_list  # has the real names even while they are hidden
         if grading_list is None or self._row is None or not changes.is_student_activity:
             await self.load()
@@ -432,7 +435,10 @@ class GradingPage(Page):
     # Navigation
 
     def _student_of(self, row: GradingRow | None) -> tuple[int, str] | None:
-        """Return whose page a row links to. With hidden names, the page would reveal who it is."""
+        """Return the (ID, name) for a row's link to the student's page.
+
+        Returns None while names are hidden, because that page would identify the student.
+        """
         if row is None or self._grading_list is None or self._grading_list.hidden_names:
             return None
         return row.student, row.name
@@ -775,7 +781,7 @@ class GradingPage(Page):
         dialog.open()
 
     def _after_scoring(self, open_dialog: Callable[[], None]) -> None:
-        """Open a dialog that releases the form's grade. A quiz on paper is first scored as it is now."""
+        """Call `open_dialog`, which releases the form's grade. For a quiz on paper, rescore it first."""
         if isinstance(self.quiz, ScriptAnswersPane) and self._row is not None:
             self.tasks.start(self._score_and_open(self.quiz, self._row.student, open_dialog), key="regrade")
         else:

@@ -1,4 +1,8 @@
-"""Deciding on work that arrived after an assignment's closing date, or was rejected."""
+"""Accepting or dismissing held submissions.
+
+A submission is held if it was rejected, or if it arrived after the closing date but claims to have been sent
+earlier. It counts only if staff accept it.
+"""
 
 from collections.abc import Callable
 from functools import partial

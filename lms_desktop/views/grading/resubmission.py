@@ -20,7 +20,7 @@ from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
 
 
 def toggle_resubmission(page: Page, form: GradingForm) -> None:
-    """Offer to return the form's submission, or withdraw the request if it has been returned."""
+    """Offer to ask the selected student to resubmit or, if they were already asked, withdraw the request."""
     row = form.row
     grade = form.value()
     if row is None or form.error_banner.text():

@@ -65,7 +65,7 @@ from lms_desktop.views.widgets.dialogs import (
 from lms_desktop.views.widgets.fields import DropDown
 
 KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points"))
-"""In the order of `CriterionKind`."""
+"""The label of each kind of rubric criterion, in the order of `CriterionKind`."""
 
 
 class CriteriaEditor(QWidget):
@@ -89,7 +89,7 @@ class CriteriaEditor(QWidget):
         self.set_criteria(msgspec.json.decode(text, type=list[CriterionText]))
 
     def set_criteria(self, criteria: list[CriterionText]) -> None:
-        """Replace the input."""
+        """Replace the criteria that are being edited, and rebuild their cards."""
         self.criteria = criteria
         self._rebuild()
 
@@ -194,7 +194,10 @@ def _as_change(line: RescoreLine) -> GradeChange:
 
 
 class RubricForm(QWidget):
-    """Edits the rubric of an assignment, and rescores its draft grades. The host lays out `status`."""
+    """Edits the rubric of an assignment, and rescores its draft grades.
+
+    The dialog or page that contains the form must add the `status` widget to its own layout.
+    """
 
     def __init__(
         self,
@@ -253,7 +256,7 @@ class RubricForm(QWidget):
         self._preview()
 
     def set_assignment(self, content: Assignment) -> None:
-        """Follow an edit of the assignment's points."""
+        """Update the preview after the assignment's points possible have been edited."""
         self._maximum = content.points
         self._preview()
 

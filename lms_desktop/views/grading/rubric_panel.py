@@ -101,7 +101,7 @@ class _CriterionSection(QWidget):
         )
 
     def set_current(self, is_current: bool) -> None:
-        """Show the items' number keys only while they work."""
+        """Show the items' number shortcuts only while this criterion is current, as only then they work."""
         for item_button in self._buttons.values():
             item_button.key.setVisible(is_current)
 
@@ -214,7 +214,10 @@ class RubricPanel(QWidget):
             section.show_assessment(self._assessment)
 
     def start_student(self, criterion: int | None = None) -> None:
-        """Go to a criterion, by default the first ungraded one, unless one is pinned."""
+        """Select the criterion at which to start grading a student, by default the first ungraded one.
+
+        If the grader has pinned a criterion to grade across all students, it stays selected.
+        """
         if self.pinned_criterion is None:
             ranks = [
                 (shown.id != criterion, self._assessment.score(shown) is not None)

@@ -1,4 +1,7 @@
-"""The grading page's parts for an assignment on paper: the script in the viewer, and notices about it."""
+"""The grading page's parts for work on paper: showing a script, and the notices about it.
+
+A script is one student's scanned pages, once staff have confirmed them.
+"""
 
 from __future__ import annotations
 

@@ -45,7 +45,13 @@ class VersionPicker(QWidget):
         self.hide()
 
     def configure(self, *, is_quiz: bool, can_decline: bool) -> None:
-        """A quiz's settings decide which attempt counts, so its versions can only be opened."""
+        """Set which choices the picker offers.
+
+        Args:
+            is_quiz: Versions can be opened but not chosen, because the quiz's settings decide which attempt
+                counts.
+            can_decline: The grader may keep the graded version when a newer one has arrived.
+        """
         self._is_quiz = is_quiz
         self._can_decline = can_decline
 
@@ -112,7 +118,11 @@ class VersionPicker(QWidget):
         self._count.setVisible(is_undecided)
 
     def _show_choices(self, row: GradingRow, shown: SubmissionRow | None) -> None:
-        """Offer the open version if it does not count, and otherwise a newer one that awaits a decision."""
+        """Show the buttons for grading another version or keeping the graded one.
+
+        The version on offer is the one in the viewer, if that is not the graded one. Otherwise it is a newer
+        submission that the grader has neither accepted nor declined.
+        """
         counted = row.counted_version
         current = row.current_version
         is_undecided = row.current_submission not in (None, row.submission, row.declined_submission)

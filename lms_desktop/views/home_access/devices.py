@@ -81,7 +81,10 @@ class DevicesDialog(Dialog):
         self.tasks.start(self._load_last_use(devices), on_error=self.show_error)
 
     async def _load_last_use(self, devices: list[DeviceRow]) -> None:
-        """A gateway that is switched off must not delay removing a device."""
+        """Fill in when each device was last used.
+
+        This is loaded separately, so that a gateway that is switched off cannot delay removing a device.
+        """
         self._last_use = await load_last_use(self._session, devices)
         self.table.set_rows(await load_devices(self._session, self._person))
 

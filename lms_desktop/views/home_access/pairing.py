@@ -28,9 +28,10 @@ POLL_INTERVAL_MS = 1_000
 
 
 class PairDeviceDialog(Dialog):
-    """Asks for the device's name, and for the passphrase so that a passer-by cannot pair their own.
+    """Asks for the device's name, and for the passphrase so that a passer-by cannot pair their own device.
 
-    With a linked school account the passphrase would add nothing, since the desktop already holds a secret.
+    A student whose operating system account signs them in is not asked for the passphrase. It would add no
+    protection, because anyone at their desktop can already read the secret that signs them in.
     """
 
     def __init__(self, parent: QWidget, context: PageContext) -> None:
@@ -69,7 +70,10 @@ def _qr_code(text: str) -> QPixmap:
 
 
 class PairingCodeDialog(Dialog):
-    """Shows a one-time link until it is used or expires. Closing the dialog, as a lock does, withdraws it."""
+    """Shows a one-time pairing link until it is used or expires.
+
+    Closing the dialog cancels the link. Locking the app closes the dialog too.
+    """
 
     def __init__(self, parent: QWidget, context: PageContext, pairing: Pairing) -> None:
         super().__init__(parent, "pairing", _("Scan this code"), _("Close"), context.messages, width=600)

@@ -119,7 +119,7 @@ class CourseImportDialog(_CourseFileDialog):
         self._picker.changed.connect(self._on_choice_changed)
         self._picker.hide()
         self._choice: asyncio.Future[list[int]] | None = None
-        """Pending while the user chooses."""
+        """Resolves to the indexes of the parts to import, once the user has chosen them in the picker."""
         self._choice_kind: ChoiceKind | None = None
         self.add(self._chooser, self._picker)
         self.add_pinned(self._options)

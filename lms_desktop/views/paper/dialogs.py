@@ -1,4 +1,4 @@
-"""The questions that sorting a pile asks."""
+"""Dialogs for sorting scanned pages: splitting them into students' scripts, and assigning single pages."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -22,7 +22,10 @@ PREVIEW_HEIGHT = 280  # pixels
 
 
 class SplitPagesDialog(Dialog):
-    """Asks how many pages each script has. `scope` says which pages are split."""
+    """Asks how many pages each student's script has, in order to split `total` scanned pages.
+
+    `scope` is a sentence that tells the user which pages will be split.
+    """
 
     def __init__(self, parent: QWidget, messages: Notifier, scope: str, total: int, suggestion: int) -> None:
         super().__init__(parent, "split_pages", _("Split into scripts"), _("&Split"), messages, width=460)
@@ -52,9 +55,10 @@ class SplitPagesDialog(Dialog):
 
 
 class _PlacePageDialog(Dialog):
-    """Asks whose a page is. It suggests nobody, so that a careless Enter gives the page to nobody.
+    """Base class of the dialogs that ask which student a scanned page belongs to.
 
-    It shows the page, because it would cover the name on the one behind it.
+    No student is preselected, so that a careless Enter cannot assign the page. The dialog has its own
+    preview, because it would cover the name in the preview behind it.
     """
 
     def __init__(
@@ -103,7 +107,7 @@ class AttachPagesDialog(_PlacePageDialog):
 
 
 class IdentifyPageDialog(_PlacePageDialog):
-    """Says which printed page a scan is. Students who lack a page come first."""
+    """Asks which student and printed page a scan belongs to. Students who lack a page are listed first."""
 
     def __init__(
         self, parent: QWidget, messages: Notifier, editor: PileEditor, page: int, preview: ScanPreview

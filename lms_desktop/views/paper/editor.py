@@ -1,4 +1,4 @@
-"""Applies the user's changes to a pile in order, and undoes them."""
+"""Saves and undoes the user's changes to a pile: the scanned pages of one assignment."""
 
 import asyncio
 from collections import Counter, deque
@@ -25,10 +25,12 @@ PileChange = Callable[[Session, Pile], Awaitable[Pile]]
 
 
 class PileEditor(QObject):
-    """Queues changes, so that the user never waits for one on a slow link. They outlive the page.
+    """Saves changes to the scanned pages in the background, in order.
+
+    The user therefore never waits on a slow network. Queued changes continue after the screen closes.
 
     Attributes:
-        waiting: How many queued changes concern each page.
+        waiting: The number of queued changes to each scanned page, by page ID.
     """
 
     changed = Signal()
@@ -46,7 +48,7 @@ class PileEditor(QObject):
 
     @property
     def review(self) -> PileReview:
-        """The latest state. It exists once `load` has succeeded."""
+        """The pile and its problems, as last loaded. Read it only after `load` has succeeded."""
         assert self._review is not None
         return self._review
 
@@ -62,7 +64,7 @@ class PileEditor(QObject):
         self.changed.emit()
 
     def edit_pages(self, pages: Collection[int], change: PileChange, message: str = "") -> asyncio.Task[None]:
-        """Queue a change to these pages' placements, and show `message` once it has committed."""
+        """Queue a change to the owner, order or use of `pages`, and show `message` once it has committed."""
         self.waiting.update(pages)
         task: asyncio.Task[None] = self._context.run_in_background(self._edit_pages(pages, change, message))
         return task

@@ -35,7 +35,10 @@ class ScanImages(QObject):
         self._loader = LatestTask(owner)
 
     def request(self, blob: RecordBlob) -> QImage | None:
-        """Return an image, which is null if it is unavailable, or return None and start loading it."""
+        """Return a cached image, or start loading it and return None.
+
+        If the image could not be loaded, the result is a null `QImage`.
+        """
         if blob in self._images:
             self._images.move_to_end(blob)
             return self._images[blob]

@@ -158,7 +158,7 @@ def describe_import(job: ScanImportJob) -> str:
 
 
 def describe_file(file: ScanFileReport) -> str:
-    """Say what was unusual about a file."""
+    """Describe a scan file's import problems: an error, unreadable or repeated pages, or black and white."""
     if file.error is not None:
         return f"{file.error.message.removesuffix('.')}. {file.error.hint}".strip()
     sentences = [_format_unreadable(file.unreadable), _format_known(file.known)]

@@ -1,4 +1,7 @@
-"""The thumbnails of a pile, with one row per script. A long script wraps."""
+"""A grid of thumbnails of an assignment's scanned pages.
+
+Each script (one student's pages) has its own row, which wraps if it is long.
+"""
 
 from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
@@ -81,7 +84,7 @@ class _PageGridModel(QAbstractTableModel):
         return Qt.ItemFlag.NoItemFlags
 
     def headerData(self, section: int, orientation: Qt.Orientation, role: int = 0) -> Any:
-        """Screen readers would otherwise speak row and column numbers."""
+        """Return no header text, because screen readers would otherwise speak row and column numbers."""
         return None
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
@@ -106,7 +109,7 @@ class PageGrid(QTableView):
 
     selection_moved = Signal()
     typed = Signal(str)
-    """The user began to type a name, or pressed Enter."""
+    """Emitted with the typed text when the user starts typing a student's name, or with "" on Enter."""
 
     def __init__(self, thumbnails: ScanImages) -> None:
         super().__init__()
@@ -139,7 +142,7 @@ class PageGrid(QTableView):
 
     @property
     def current_tile(self) -> PageTile | None:
-        """The page that has the cursor. For a title, it is the first page beside it."""
+        """The page at the keyboard cursor. If the cursor is on a row's title, the row's first page."""
         index = self.currentIndex()
         if not index.isValid():
             return None

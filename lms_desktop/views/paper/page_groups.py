@@ -1,4 +1,4 @@
-"""Labels the pages of a pile, and groups them by script."""
+"""Gives an assignment's scanned pages their captions, and groups them by script (one student's pages)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -23,7 +23,10 @@ _PROBLEM_CAPTIONS = {
 
 @dataclass(frozen=True, slots=True)
 class PageTile:
-    """A page as it is shown. It is a `ScriptPage` if the user sees only the confirmed script."""
+    """A scanned page with its caption, as the thumbnail grid shows it.
+
+    `page` is a `ScriptPage` if the user can see only the confirmed script, and otherwise a `PilePage`.
+    """
 
     page: PilePage | ScriptPage
     caption: str
@@ -39,7 +42,7 @@ class PageTile:
 
     @property
     def source(self) -> str:
-        """Where it was imported from."""
+        """Text that says which scan file the page was imported from, or "" for a `ScriptPage`."""
         return format_source(self.page) if isinstance(self.page, PilePage) else ""
 
     @property
@@ -47,7 +50,10 @@ class PageTile:
         return self.page.scan.blob if isinstance(self.page, PilePage) else self.page.image
 
     def request_thumbnail(self, thumbnails: ScanImages) -> QImage | None:
-        """Like `ScanImages.request`. Unlike the image, a thumbnail may be only where it was imported."""
+        """Return the page's thumbnail, or None while it is loading.
+
+        Falls back to the full image, because the thumbnail may exist only on the computer that imported it.
+        """
         if isinstance(self.page, PilePage):
             thumbnail = thumbnails.request(self.page.scan.thumbnail)
             if thumbnail is None or not thumbnail.isNull():
@@ -57,7 +63,10 @@ class PageTile:
 
 @dataclass(frozen=True, slots=True)
 class PageGroup:
-    """A student's script, an unassigned one, or pages that are in no script. It is never empty."""
+    """A non-empty group of scanned pages under one title in the grid.
+
+    It is a student's script, a script that has no student yet (`is_stack`), or pages that are in no script.
+    """
 
     title: str
     status: str

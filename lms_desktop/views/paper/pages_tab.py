@@ -31,7 +31,10 @@ _WITHOUT_CODES = (PageProblem.NO_CODE, PageProblem.BLANK)
 
 
 class PagesTab(QWidget):
-    """Every command is a button, an entry of the grid's context menu and, if it is frequent, a shortcut."""
+    """The tab on which staff rotate, reorder, split and assign scanned pages.
+
+    Every command has a button and an entry in the grid's context menu. Frequent ones also have a shortcut.
+    """
 
     def __init__(
         self, messages: Notifier, editor: PileEditor, images: ScanImages, thumbnails: ScanImages
@@ -87,7 +90,7 @@ class PagesTab(QWidget):
         self._commands[name] = action, control
 
     def show_pile(self) -> None:
-        """Show the editor's latest state."""
+        """Show the scanned pages as the `PileEditor` last loaded them."""
         review = self._editor.review
         students = review.pile.students
         self._tools.setVisible(review.can_sort)
@@ -102,7 +105,7 @@ class PagesTab(QWidget):
         self._show_selection()
 
     def start_assigning(self, pages: Sequence[int]) -> None:
-        """Select pages, and wait for a name."""
+        """Select these pages, and focus the field in which the user types their student's name."""
         self.grid.select_pages(pages)
         self.picker.start_typing()
 
@@ -129,7 +132,11 @@ class PagesTab(QWidget):
 
     @property
     def _pages_to_assign(self) -> list[int]:
-        """One page of an unassigned script selects all of it, as only the first usually has a name."""
+        """Return the IDs of the pages to assign to a student, which are normally the selected pages.
+
+        A single page of an unassigned script stands for the whole script, because usually only the first page
+        has a name on it.
+        """
         group = self._selected_group
         return group.page_ids if group and group.is_stack and len(self._selected) == 1 else self._selected
 
@@ -231,7 +238,11 @@ class PagesTab(QWidget):
         announce(self, _("Moved"))
 
     def _pages_to_split(self) -> list[int]:
-        """Several selected pages, or else the unassigned pages without codes from the selected one on."""
+        """Return the IDs of the pages that the Split command divides into scripts.
+
+        These are the selected pages if there are several, unless they are exactly one unassigned script.
+        Otherwise they are the unassigned pages without QR codes, from the first selected page onwards.
+        """
         if len(self._selected) > 1 and not self._is_whole_stack_selected():
             return self._selected
         review = self._editor.review
@@ -267,7 +278,10 @@ class PagesTab(QWidget):
         dialog.open()
 
     async def _split(self, pages: Sequence[int], count: int) -> None:
-        """Wait for it, because assigning moves through the scripts that it makes."""
+        """Split pages into scripts of `count` pages each.
+
+        This waits for the change to finish, because the user next assigns the resulting scripts.
+        """
         change = partial(arranging.split_pages, pages=pages, pages_per_student=count)
         await asyncio.shield(self._editor.edit_pages(pages, change))
 
@@ -285,7 +299,11 @@ class PagesTab(QWidget):
         return script if set(script).isdisjoint(self._selected) else []
 
     def _join(self) -> None:
-        """Of a script that a split made, join only the first page: the next may be another student's."""
+        """Append the selected pages to the script that was scanned just before them.
+
+        If the selection is a whole script that Split created, only its first page is moved, because the
+        following pages may belong to another student.
+        """
         pages = self._selected
         if self._is_whole_stack_selected() and self._pile_pages(pages)[0].copy is None:
             pages = pages[:1]
@@ -330,7 +348,7 @@ class PagesTab(QWidget):
         confirm(self, "delete_pages", prompt, self._messages, partial(self._editor.delete, pages))
 
     def _select_after(self, pages: Sequence[int]) -> None:
-        """Keep the cursor where the user is working, when the selected pages move away."""
+        """Select the page after `pages`, so that the cursor does not follow them when they are moved."""
         shown = [page for group in self.grid.groups for page in group.page_ids]
         following = shown[shown.index(pages[-1]) + 1 :]
         self.grid.select_pages(following[:1] or pages)

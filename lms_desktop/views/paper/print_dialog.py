@@ -1,4 +1,7 @@
-"""Prints a quiz, or the teacher's own PDF, with each student's name and the corner codes."""
+"""Prints a quiz, or the teacher's own PDF, with each student's name and the QR codes that identify pages.
+
+A print run is the record of one printing. It says whose each copy is, so that its scans can be sorted.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -63,7 +66,7 @@ def default_page_size(zone: str, locale: QLocale) -> PageSize:
 
 
 class _PrintDocument(NamedTuple):
-    """One PDF of a run. `copies` is 0 unless students write on it."""
+    """One PDF of a print run. `copies` counts the students' copies in it, and is 0 for other documents."""
 
     name: str
     pdf: bytes
@@ -71,7 +74,7 @@ class _PrintDocument(NamedTuple):
 
 
 class _PrintForm(QWidget):
-    """The teacher's choices. It calls `on_change` after each edit."""
+    """The form with the print options. It calls `on_change` after each edit."""
 
     def __init__(self, context: PageContext, source: PrintSource, on_change: Callable[[], None]) -> None:
         super().__init__()
@@ -183,7 +186,7 @@ class PrintTestDialog(Dialog):
         PrintRunsDialog(self, self._context, row, runs, self._forget_run).open()
 
     def _forget_run(self, deleted: str) -> None:
-        """Make a new run, in case it was the one that is shown."""
+        """Forget a deleted print run and prepare a new one, in case the deleted run is being previewed."""
         self._source = replace(
             self._source, runs=tuple(run for run in self._source.runs if run.run != deleted)
         )
@@ -244,7 +247,7 @@ class PrintTestDialog(Dialog):
         return self.show_error(error)
 
     def _show_progress(self, done: int, total: int) -> None:
-        """Show a step of preparing or printing, which closing the dialog cancels. A `total` of 0 ends it."""
+        """Show the progress of preparing or printing. A `total` of 0 hides the progress bar."""
         self._progress.setRange(0, max(total, 1))
         self._progress.setValue(done)
         self._progress.setVisible(total > 0)
@@ -279,7 +282,10 @@ class PrintTestDialog(Dialog):
     # Printing and saving
 
     async def _store(self, run: PreparedRun) -> None:
-        """Scans of a run that is not stored cannot be sorted, so no page leaves the app before this."""
+        """Save the print run, unless it is already saved.
+
+        Call this before printing or exporting any page, because scans of an unsaved run cannot be sorted.
+        """
         if self._stored is run:
             return
         sent = await store_run(self._context.session, run)

@@ -17,7 +17,11 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 
 class PrintRunsDialog(Dialog):
-    """Nothing is selected at first, because a deletion cannot be undone. `on_deleted` gets the run's ID."""
+    """Lists an assignment's print runs, and deletes the selected one.
+
+    Nothing is selected at first, because a deletion cannot be undone. `on_deleted` is called with the ID of
+    the deleted run.
+    """
 
     def __init__(
         self,

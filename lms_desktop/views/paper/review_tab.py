@@ -1,4 +1,4 @@
-"""The Review tab: what is wrong with the pile, and a button for each remedy."""
+"""The Review tab: problems with the scanned pages, such as missing or repeated ones, and their remedies."""
 
 from collections.abc import Callable
 from functools import partial
@@ -85,7 +85,7 @@ class _Remedy(NamedTuple):
 
 
 class ReviewTab(QWidget):
-    """Lists the issues. After a remedy, the next one is selected."""
+    """Lists the problems with the scanned pages. Once the user fixes a problem, the next is selected."""
 
     import_requested = Signal()
     pages_requested = Signal(object, bool)
@@ -131,7 +131,7 @@ class ReviewTab(QWidget):
         self.setLayout(vbox(body, margins=(0, 8, 0, 0)))
 
     def show_pile(self) -> None:
-        """Show the editor's latest state. While the tab is hidden, the first issue stays selected."""
+        """List the current problems. While the tab is hidden, the first problem stays selected."""
         review = self._editor.review
         is_hidden = not self.isVisible()
         position = 0 if is_hidden else max(self.table.currentIndex().row(), 0)
@@ -178,7 +178,11 @@ class ReviewTab(QWidget):
         return " ".join(advice)
 
     def _name_before(self, page: PilePage) -> str:
-        """An extra sheet often has no name, and is usually scanned with the rest of its script."""
+        """Return the name of the student who owns the page scanned just before `page`, or "".
+
+        This suggests an owner for an extra sheet, which often has no name but is usually scanned with the
+        rest of its script.
+        """
         place = page.scan.file, page.scan.index - 1
         for student in self._editor.review.pile.students.values():
             for other in student.pages:
@@ -201,7 +205,11 @@ class ReviewTab(QWidget):
             self.right.show_page(tile, _("Whole page"), is_whole=True)
 
     def _run(self, name: str) -> None:
-        """Return to the list, so that a second Enter cannot apply a remedy to the next issue unseen."""
+        """Apply the remedy called `name` to the selected problem.
+
+        The focus returns to the list, so that a second Enter cannot apply a remedy to the next problem before
+        the user has seen it.
+        """
         issue = self.table.selected_row()
         self.table.setFocus()
         if issue is not None and self._editor.waiting.keys().isdisjoint(issue.page_ids):
@@ -278,7 +286,10 @@ class ReviewTab(QWidget):
         dialog.open()
 
     def _keep(self, issue: PileIssue, kept: int, other: int) -> None:
-        """Of more than two scans, only the two that are shown are decided."""
+        """Keep one of two scans of the same page, and discard the other.
+
+        `kept` and `other` are indexes into `issue.page_ids`. Any further scans remain to be decided.
+        """
         pages = issue.page_ids
         if len(pages) > 2:
             self._editor.discard([pages[other]])

@@ -1,4 +1,4 @@
-"""The Scripts page, which leads from printing a test to confirmed scripts."""
+"""The Scripts page, on which staff print a test, import its scans and confirm each student's pages."""
 
 import asyncio
 from collections.abc import Collection, Sequence
@@ -77,7 +77,11 @@ _NEXT_LABELS = {
 
 
 class ScriptsPage(Page):
-    """The route "scripts" has a published assignment or quiz on paper as `key`. `item` may be a student."""
+    """The page for importing and sorting the scans of a test on paper.
+
+    `route.key` is the ID of a published assignment or quiz. `route.item` may be the ID of a student whose
+    pages to show.
+    """
 
     reload_on = Changes.PAPER | Changes.GRADES | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
     needs_full_width = True
@@ -192,7 +196,7 @@ class ScriptsPage(Page):
         self._show_step()
 
     def on_changes(self, changes: ChangeSet) -> None:
-        """An import would reload the whole pile after each page, so the page waits for its end."""
+        """Ignore changes during an import, which would otherwise reload everything after each page."""
         if not self._is_importing:
             super().on_changes(changes)
 

@@ -32,8 +32,8 @@ class StudentChoice:
 def match_students(choices: Sequence[StudentChoice], text: str) -> list[StudentChoice]:
     """Return the students whose names contain every word typed, ignoring case and accents.
 
-    Those with a name that starts with it come first, and among them those without pages. The whole class
-    keeps its order, so that nobody moves under the pointer.
+    Names that start with the typed words come first. Among equal matches, students who have no pages yet come
+    first. If nothing is typed, the class keeps its order, so that no row moves under the pointer.
     """
     terms = fold_text(text).split()
     if not terms:
@@ -54,7 +54,7 @@ class StudentPicker(QWidget):
     chosen = Signal(object)
     dismissed = Signal()
     stepped = Signal(int)
-    """Page Up or Page Down was pressed: -1 or 1."""
+    """Emitted with -1 when Page Up is pressed, and with 1 for Page Down."""
     browsed = Signal(object)
     """Emitted with the event of a Left or Right key that was pressed in the empty field."""
 
@@ -101,7 +101,7 @@ class StudentPicker(QWidget):
         self.field.setText(text)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Handle keys in the search field. While it is empty, Left, Right and Ctrl keys are the page's."""
+        """Handle keys in the search field. While it is empty, pass on Left, Right and Ctrl shortcuts."""
         if not isinstance(event, QKeyEvent):
             return False
         if event.type() == QEvent.Type.ShortcutOverride:
@@ -137,7 +137,10 @@ class StudentPicker(QWidget):
             announce(self.field, self.list.item(row).data(Qt.ItemDataRole.AccessibleTextRole))
 
     def _on_typed(self, text: str) -> None:
-        """Nobody is highlighted until something is typed, so that a second Enter assigns nothing."""
+        """Filter the list and highlight the best match.
+
+        An empty field highlights nobody, so that pressing Enter twice does not assign further pages.
+        """
         self._fill()
         if text.strip():
             self._highlight(0)

@@ -58,7 +58,10 @@ _DIALOGS: dict[ItemKind, Callable[..., PublishDialog]] = {
 
 
 class PlanActions:
-    """Commands on one loaded plan. `on_bulk_done` is called when one has finished for several items."""
+    """The instructor's commands on the items of a loaded course plan.
+
+    `on_bulk_done` is called after a command on several items has finished.
+    """
 
     def __init__(self, page: Page, plan: Plan, on_bulk_done: Callable[[], None] = lambda: None) -> None:
         self._page = page
@@ -356,10 +359,16 @@ def _published(items: Sequence[PlanItem]) -> list[PlanItem]:
 
 
 def _publishable(items: Sequence[PlanItem]) -> list[PlanItem]:
-    """Solutions are released one by one, after a warning."""
+    """Return the drafts that can be published in bulk.
+
+    Solutions to assignments are left out, because each is released separately, after a warning.
+    """
     return [item for item in items if item.draft and not item.solves]
 
 
 def _postable(items: Sequence[PlanItem]) -> list[PlanItem]:
-    """A single item has a command of its own, which also sets its dates."""
+    """Return the items that can be posted to another course in bulk.
+
+    A lone item is left out unless it is a heading, because it has its own command that also sets its dates.
+    """
     return [item for item in items if not item.archived and (len(items) > 1 or item.is_heading)]

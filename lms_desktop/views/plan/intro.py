@@ -83,7 +83,7 @@ class SetupCard(Card):
 
 
 class PlanIntro(QWidget):
-    """Scrolls away with the list."""
+    """The course description and the progress or set-up card above the plan. It scrolls with the list."""
 
     def __init__(
         self, on_continue: Callable[[], None], setup_steps: Mapping[str, Callable[[], None]]

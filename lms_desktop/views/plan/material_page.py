@@ -106,7 +106,7 @@ class MaterialPage(FilesPage):
         return Route("ask", self.route.item, self.route.title) if self.route.item else None
 
     def listed_files(self, files: Sequence[FileEntry]) -> Sequence[FileEntry]:
-        """Leave out the subtitles that the player offers."""
+        """Return the files to list, without subtitle files, which the video player offers itself."""
         return [file for file in files if recording_of(files, file.name) is None]
 
     async def open_files(self) -> StoredFiles:

@@ -272,7 +272,7 @@ class PlanPage(Page):
         return {row.record: row.students for row in await self.session.query(list_completions, self._course)}
 
     async def apply_changes(self, changes: ChangeSet) -> None:
-        """For instructors, students' activity changes only the counts."""
+        """Reload the plan. After student activity, staff need to reload only the completion counts."""
         if self.plan.course.is_staff and changes.is_student_activity:
             self._labels.completions = await self._load_completions()
             self._show()
@@ -438,7 +438,7 @@ class PlanPage(Page):
 
 @dataclass(eq=False)
 class _Move:
-    """A move by the user. `command` is its record ID once it has been sent."""
+    """A reordering of items by the user. `command` is the command's record ID once it has been sent."""
 
     items: list[int]
     place: Placement

@@ -41,7 +41,10 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.notifications import ToastAction, describe_error
 
 FORM_NAME = "page_dialog"
-"""Autosaves are stored by object name. This one lets the editor restore what was typed in release 0.1.0."""
+"""The form's object name, under which its autosaves are stored.
+
+It must stay as in release 0.1.0, so that the editor can restore what was typed in that release.
+"""
 OPTIONS_WIDTH = 280  # pixels
 
 StoredPage = MaterialRow | Draft[Material]
@@ -109,7 +112,10 @@ class PageEditor(Page):
         QTimer.singleShot(0, self, (self.text if old else self.title).setFocus)
 
     def _create_autosave(self) -> FormAutosave:
-        """Name it by the plan ID, because a page gets a new ID whenever it is drafted or published."""
+        """Create the form's autosave, named after the page's permanent plan ID.
+
+        The page's record ID would not do, because it changes whenever the page is drafted or published.
+        """
         key = self.publisher.autosave_key
         return FormAutosave(
             self._form,
@@ -189,7 +195,7 @@ class PageEditor(Page):
             if current is not None and _get_id(current) != _get_id(self._old):
                 self._rebuild(current)
                 return
-            # Leaving the page cannot take a write back, so its autosave must still be deleted.
+            # Leaving the page does not undo the write, so the autosave must be deleted even then.
             writing = self.context.run_in_background(self._write(content), on_error=self.show_error)
             is_saved = await asyncio.shield(writing)
         finally:
@@ -205,12 +211,12 @@ class PageEditor(Page):
         return True
 
     def _set_saving(self, is_saving: bool) -> None:
-        """What is typed during a save would be lost, and it is too late to discard."""
+        """Disable the form and Cancel during a save: new input would be lost, and the save cannot stop."""
         self._form.setEnabled(not is_saving)
         self._cancel.setEnabled(not is_saving)
 
     def _rebuild(self, current: StoredPage) -> None:
-        """Show the page's new state. The autosave puts the input on top of it."""
+        """Rebuild the form for a page that was changed elsewhere. The autosave restores the user's input."""
         self._autosave.stop()
         self._build(current)
         notify_changed_meanwhile(self.context)

@@ -35,11 +35,12 @@ SCROLL_INTERVAL_MS = 30
 
 
 class PlanList(QWidget):
-    """Shows a plan and asks its page for changes. Call `show_plan` before anything else.
+    """Displays a course plan, and emits signals to request edits. Call `show_plan` before anything else.
 
     Attributes:
-        matching: The plan, reduced to what the filter admits. Moves and selections apply to this.
-        selected: Plan IDs, as are those in `collapsed`.
+        matching: The plan with only the items that match the filter. Moves and selections apply to these.
+        selected: The plan IDs of the selected items.
+        collapsed: The plan IDs of the collapsed sections.
     """
 
     move_requested = Signal(object, object)  # items, Placement
@@ -145,7 +146,7 @@ class PlanList(QWidget):
         return [item for item in self.matching.items if item.plan_id in self.selected]
 
     def targets(self, item: PlanItem) -> list[PlanItem]:
-        """Return what a command on `item` applies to: the selection if that includes it."""
+        """Return the items that a command on `item` affects: all selected ones if `item` is among them."""
         return self.selection if item.plan_id in self.selected else [item]
 
     def select(self, plan_id: int, is_selected: bool) -> None:
@@ -165,7 +166,7 @@ class PlanList(QWidget):
         self._update()
 
     def movable(self, item: PlanItem) -> list[PlanItem]:
-        """Return the `targets` that move together with `item`: either sections or their contents."""
+        """Return the items that move together with `item`. Sections move only with other sections."""
         return [other for other in self.targets(item) if other.row.is_section == item.row.is_section]
 
     def step(self, item: PlanItem, direction: int) -> None:
@@ -263,7 +264,7 @@ class PlanList(QWidget):
         return [] if item is None else self.movable(item)
 
     def _drop_target(self, event: QDropEvent) -> tuple[Placement, int]:
-        """Return where a drop would go, and that place's height on the canvas."""
+        """Return the place in the plan at which a drop would land, and its y coordinate on the canvas."""
         if not self._shown:
             return Placement(), 0
         y = self.view.canvas.mapFrom(self, event.position().toPoint()).y()

@@ -192,7 +192,7 @@ class PlanRow(QWidget):
             self._summary_box.setVisible(bool(text))
 
     def set_edges(self, *, is_first: bool, is_last: bool) -> None:
-        """Say whether the row begins and ends its card."""
+        """Set whether this is the first or last row of its section, whose rows are painted as one card."""
         self._is_first = is_first
         self._is_last = is_last
         self._body.setContentsMargins(6, 2, 6, 2 + CARD_GAP * is_last)

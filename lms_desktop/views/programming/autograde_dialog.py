@@ -27,7 +27,10 @@ _STATES = {
 
 
 class AutogradeDialog(Dialog):
-    """Starts at once. Closing it stops the work and keeps the drafts saved so far."""
+    """Runs the tests on every student's submission as soon as it opens, and saves draft grades.
+
+    Closing the dialog stops the run and keeps the drafts saved so far.
+    """
 
     def __init__(self, page: Page, grading_list: GradingList, suite: CodeTestSuite) -> None:
         super().__init__(page, "autograde", _("Autograde"), _("Done"), page.messages, width=1100)

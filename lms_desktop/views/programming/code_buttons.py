@@ -17,9 +17,9 @@ from lms_desktop.views.widgets.common import button, hbox
 
 
 class CodeButtons(QWidget):
-    """Runs the files that `read_files` returns. `tested` carries the numbers of passed and of all tests.
+    """The Run and Run tests buttons, for the program that `read_files` returns.
 
-    Emits `loaded` once `has_tests` is known.
+    Emits `tested(passed, total)` after a test run, and `loaded` once `has_tests` is known.
     """
 
     tested = Signal(int, int)

@@ -122,7 +122,7 @@ class CaseResultsView(QWidget):
 
 
 class RunTestsDialog(Dialog):
-    """Runs a suite on one program at once. `tested` carries the numbers of passed and of all tests."""
+    """Runs a test suite on one program as soon as it opens, and emits `tested(passed, total)`."""
 
     tested = Signal(int, int)
 

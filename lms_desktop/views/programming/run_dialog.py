@@ -28,7 +28,10 @@ _TONES = {RunOutcome.OK: "success", RunOutcome.UNSUPPORTED: "warning"}
 
 
 class RunDialog(Dialog):
-    """Starts the program at once. Each run reads the files again, so the user can keep editing."""
+    """Runs a student's program as soon as it opens.
+
+    Each run reads the files again, so the user can edit them while the dialog stays open.
+    """
 
     def __init__(
         self, parent: QWidget, messages: Notifier, read: ProgramReader, suite: CodeTestSuite

@@ -140,7 +140,10 @@ class CaseListEditor(QWidget):
         self.set_cases(cases, 0)
 
     def register_files(self, cases: Sequence[CodeTest]) -> None:
-        """Note contents that were loaded and not typed. Beyond a size, autosaves hold only digests."""
+        """Register test cases that were loaded or imported instead of typed, to keep autosaves small.
+
+        Once their contents exceed `_MAX_AUTOSAVED_BYTES` in total, autosaves hold only a hash of the rest.
+        """
         for contents in sorted(map(_contents, cases), key=lambda contents: sum(map(len, contents))):
             encoded = msgspec.json.encode(contents)
             if self._autosaved_bytes + len(encoded) <= _MAX_AUTOSAVED_BYTES:
@@ -297,7 +300,7 @@ class SuiteForm(QWidget):
         return self._content.grading is GradingType.POINTS
 
     def set_assignment(self, content: Assignment) -> None:
-        """Follow an edit of the assignment's points or grading type."""
+        """Update the displayed total after the assignment's points or grading type have been edited."""
         self._content = content
         self._show_total()
 
@@ -345,7 +348,10 @@ class SuiteForm(QWidget):
         self.tasks.start(self._import(paths), busy=self._tabs, on_error=self.show_error)
 
     async def _import(self, paths: Sequence[Path]) -> None:
-        """Preview files, then add them. One with a known name replaces only that entry's contents."""
+        """Preview test files, and add them on confirmation.
+
+        A file with the name of an existing test replaces that test's contents and keeps its settings.
+        """
         with as_input_error():
             imported = await asyncio.to_thread(read_tests, paths, self._options.script)
         cases = [case for case in self._editor.cases if case != _placeholder()]
@@ -434,7 +440,7 @@ class SuiteForm(QWidget):
 
 
 def _exact_text(edit: QPlainTextEdit) -> str:
-    """Unlike `toPlainText`, keep no-break spaces."""
+    """Return a field's text with its no-break spaces, which `toPlainText` would turn into spaces."""
     return edit.document().toRawText().replace("\u2029", "\n").replace("\u2028", "\n")
 
 

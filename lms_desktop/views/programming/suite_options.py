@@ -76,7 +76,7 @@ class SuiteOptions(QWidget):
         self._relative.setText(f"{100 * comparison.relative_tolerance:.12g}")
 
     def show_limits(self, limits: ModelLimits) -> None:
-        """Say what the model solution's last run has led to."""
+        """Show the time limit that was derived from the model solution's running time."""
         text = _(
             "Programs always get at least {factor} times as long as the model solution: now {seconds} s."
         )

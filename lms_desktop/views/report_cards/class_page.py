@@ -1,4 +1,8 @@
-"""The Report cards tab of a tutor group: students by subjects, the tutor's comments, printing and release."""
+"""The Report cards tab: a table of students by subjects, with comments, printing and release.
+
+The tab belongs to a tutor group, the course whose instructors sign a class's report cards. Here "tutor" means
+that form tutor (homeroom teacher), not the AI tutor.
+"""
 
 from __future__ import annotations
 
@@ -49,10 +53,10 @@ from lms_desktop.views.widgets.tables import CellLink, Column, Table
 
 SIDE_WIDTH = 340
 COMMENT_HEIGHT = 110
-"""Leaves room for the teachers' comments, which the tutor reads while writing."""
+"""The comment field's maximum height in pixels. It leaves room to read the subject teachers' comments."""
 MIN_HEADING_LENGTH = 16
 HEADINGS_LENGTH = 56
-"""The characters that the subjects' headings share, if that gives each more than the minimum."""
+"""The number of characters divided among the subject headings. Each gets at least `MIN_HEADING_LENGTH`."""
 _STATES = {
     CardState.UNSIGNED: (N_("Not signed"), ""),
     CardState.SIGNED: (N_("Signed"), "accent"),
@@ -62,7 +66,10 @@ _STATES = {
 
 
 class ReportCardsPage(Page):
-    """Its actions apply to the whole class, or to the selection from the Selected menu."""
+    """The page on which a form tutor comments on, prints and releases a class's report cards.
+
+    Its actions apply to the whole class. Those in the Selected menu apply to the selected students.
+    """
 
     reload_on = Changes.GRADES | Changes.COURSES | Changes.PEOPLE | Changes.ATTENDANCE
     shortcut_help = SHORTCUT_HELP
@@ -161,7 +168,7 @@ class ReportCardsPage(Page):
 
     @property
     def sheet(self) -> CardSheet:
-        """What the page shows. It exists once the page has loaded."""
+        """The class's report card data on display. Read it only after the page has loaded."""
         assert self._sheet is not None
         return self._sheet
 

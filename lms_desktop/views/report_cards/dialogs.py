@@ -1,4 +1,4 @@
-"""The tutor group's dialogs: signing cards, and the courses that give no grades."""
+"""The form tutor's dialogs for signing report cards, and for marking courses that give no grades."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from lms_desktop.views.widgets.tables import Column, Table
 
 
 class SignCardsDialog(Dialog):
-    """Signs the cards that need it, with progress, and passes all of them to `finish`. Cancel stops it."""
+    """Signs the report cards that need a signature, and then passes all of the cards to `finish`.
+
+    It shows its progress, and Cancel stops the signing.
+    """
 
     def __init__(
         self,

@@ -27,7 +27,7 @@ from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.tables import Table
 
 SAVE_DELAY_MS = 15_000
-"""After the first keystroke. Moving to another student or page saves at once."""
+"""The time from the first keystroke until a comment is saved. Leaving the student or page saves at once."""
 SHORTCUT_HELP = (
     (N_("Ctrl+Enter"), N_("Save and go to the next student")),
     (N_("Ctrl+Shift+Enter"), N_("Save and go to the previous student")),
@@ -123,7 +123,7 @@ class ReportCommentEditor(QWidget):
             self._rival_text.setText("\n".join(filter(None, rival.text)) or _("No comment"))
 
     def set_override(self, override: str) -> None:
-        """Change the grade that is kept with the comment."""
+        """Set the grade that overrides the calculated one. It is saved together with the comment."""
         self._edit(self._text._replace(override=override))
 
     def _edit(self, text: ReportText) -> None:
@@ -176,7 +176,10 @@ class ReportCommentEditor(QWidget):
 
 
 def install_entry_keys(page: QWidget, table: Table[Any], editor: ReportCommentEditor) -> None:
-    """Bind `SHORTCUT_HELP`. The focus stays in its field, so that a column can be typed down the list."""
+    """Bind the shortcuts for the next student, the previous student and the comment bank.
+
+    The focus stays in its field, so that the user can fill in that field for one student after another.
+    """
 
     def step(rows: int) -> None:
         editor.save()

@@ -49,7 +49,10 @@ _STATES = {
 
 
 class TermGradesPage(Page):
-    """The route's key is the course, and its item the ID of a term or None."""
+    """Lets instructors write and issue each student's grade and comment for a term.
+
+    `route.key` is the course ID, and `route.item` is a term's ID or None.
+    """
 
     reload_on = (
         Changes.GRADES
@@ -149,7 +152,7 @@ class TermGradesPage(Page):
 
     @property
     def sheet(self) -> TermSheet:
-        """What the page shows. It exists once the page has loaded."""
+        """The course's term grades on display. Read it only after the page has loaded."""
         assert self._sheet is not None
         return self._sheet
 
@@ -169,7 +172,10 @@ class TermGradesPage(Page):
             self._editor.save()  # Text that an earlier visit could not send.
 
     def on_changes(self, changes: ChangeSet) -> None:
-        """Tutor groups are other courses, so changes of courses and people count wherever they are."""
+        """React to this course's changes, and to changes of courses and people anywhere in the school.
+
+        The latter matter because the tutor groups that receive the grades are other courses.
+        """
         own = changes.select(self.reload_on, course=self._route.key)
         super().on_changes(own | changes.select(Changes.PEOPLE))
 

@@ -52,7 +52,7 @@ class TextAutosave(QObject):
         self._is_loaded = False  # An autosave that has not been read is never overwritten.
         self._typed: dict[str, str] = {}  # input that arrived while its autosave was loading
         self.notice = autosave_notice()
-        """Says, while there is an autosave, that it stays on this computer. Put it below the field."""
+        """A label that says that the autosaved text stays on this computer. Put it below the field."""
         field.textChanged.connect(self._on_change)
 
     def open(self, name: str, *, restore: bool = True) -> None:
@@ -154,16 +154,16 @@ class FormAutosave(QObject):
     """Autosaves the named fields of a form, and restores them when it is opened again.
 
     Create it once the fields have their initial values. A dialog's autosave is deleted when the dialog is
-    accepted, or by its Cancel button, which reads "Discard" while there are changes and can be undone.
-    Pages call `clear`, and put `notice` in their layout.
+    accepted. The Cancel button also deletes it: that button reads "Discard" while there are changes, and can
+    be undone. A page must call `clear` itself, and put `notice` in its layout.
 
     Args:
         form: A dialog or any other widget.
-        context: Of the signed-in user.
+        context: The signed-in user's context.
         name: Identifies what is edited, so that an autosave never appears in the form of something else.
         only: The fields to save; by default all but passwords, keys and search boxes.
-        earlier_name: The `name` that an earlier release used. Its autosave is taken over.
-        loading: The tasks that are still filling in choices. A dialog's own are found automatically.
+        earlier_name: The `name` that an earlier release used. An autosave with that name is taken over.
+        loading: The tasks that are still filling in choices. A dialog's own tasks are found automatically.
     """
 
     restored = Signal()
@@ -222,7 +222,7 @@ class FormAutosave(QObject):
         }
         running = form.tasks.running if isinstance(form, Dialog) else loading
         self.restoring: asyncio.Task[None] = context.run_in_background(self._load(running, lists))
-        """Ends once any earlier input is back in the form."""
+        """The task that restores autosaved input. It finishes once that input is back in the form."""
 
     def stop(self) -> None:
         """Ignore the form from now on."""
@@ -247,7 +247,7 @@ class FormAutosave(QObject):
         return bool(self._changes())
 
     def move_to(self, name: str) -> None:
-        """Move the autosave, because what is edited now has an ID."""
+        """Rename the autosave. Call it when a new item has been stored and has an ID."""
         _save_soon(self._context, self._name, None)
         self._name = f"form/{self._form.objectName()}/{name}"
         self._on_change()
@@ -335,7 +335,10 @@ class FormAutosave(QObject):
         return Banner(text, "warning")
 
     def _offer_undo(self) -> None:
-        """The toast that offers this is brief, and out of reach while another dialog is open."""
+        """In a reopened dialog, show a banner that can restore the input that was just discarded.
+
+        A toast offers the same, but it is brief and cannot be clicked while a dialog is open.
+        """
 
         def undo() -> None:
             banner.hide()

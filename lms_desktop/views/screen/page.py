@@ -54,7 +54,13 @@ class Route:
 
 @dataclass(slots=True)
 class PlanViewState:
-    """How the user left a course's plan: a `VirtualList.position`, and plan IDs."""
+    """How the user left a course's plan, so that it can reopen in the same state.
+
+    Attributes:
+        position: The scroll position, from `VirtualList.position`.
+        focus: The plan ID of the focused item.
+        collapsed: The plan IDs of the collapsed sections.
+    """
 
     position: tuple[int, int] | None = None
     is_student_view: bool = False
@@ -191,7 +197,11 @@ class Page(QWidget):
         self.tasks.start(self._load(), key="load")
 
     def refresh_if_idle(self) -> None:
-        """Reload from a repeating timer. With `refresh`, a load slower than the timer would never finish."""
+        """Reload the page, unless it is already loading.
+
+        Use this from a repeating timer. `refresh` cancels the running load, so a load that is slower than the
+        timer would never finish.
+        """
         if not self.tasks.is_running("load"):
             self.refresh()
 

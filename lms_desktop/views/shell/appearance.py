@@ -20,7 +20,10 @@ _LIBRARY, _SET_GLOBAL_FACTOR = (
 
 
 def apply_appearance(window: QWidget, context: PageContext, appearance: AppearanceRow) -> None:
-    """Apply what differs. The sign-in page keeps it, also after a restart, until someone else signs in."""
+    """Apply a user's colour scheme and display size, where they differ from the current ones.
+
+    They are saved as local preferences, so the sign-in page keeps them until someone else signs in.
+    """
     preferences = context.preferences
     if appearance.scheme != preferences.scheme:
         preferences.scheme = appearance.scheme

@@ -41,10 +41,10 @@ class CatchUpBanner(StatusMessage):
 
 
 class CatchUpCover(EmptyState):
-    """Stands in for `pages` from sign-in until the computer has caught up.
+    """A placeholder that hides `pages` after sign-in, until this computer's ledger has caught up.
 
-    It gives way if the user asks or the quorum is lost, and never returns, so it cannot interrupt work.
-    `lifted` is emitted when the pages reappear.
+    It also disappears if the user chooses to continue or the cluster loses its quorum, and then emits
+    `lifted`. It never comes back, so it cannot interrupt work.
     """
 
     lifted = Signal()

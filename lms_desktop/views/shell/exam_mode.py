@@ -12,7 +12,10 @@ from lms_desktop.views.widgets.dialogs import suspend_dialog
 
 
 class ExamMode:
-    """Follows the ledger. `on_change` is called when an exam begins or is over."""
+    """Keeps the window on a student's attempt while the ledger shows that they have an exam in progress.
+
+    `on_change` is called when an exam begins or ends.
+    """
 
     def __init__(self, shell: QWidget, context: PageContext, on_change: Callable[[], None]) -> None:
         self._shell = shell

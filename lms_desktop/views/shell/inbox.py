@@ -121,7 +121,10 @@ def _route_for_conflict(item: InboxItem, role: Role) -> Route:
 
 
 def show_notice(parent: QWidget, session: Session, notice: RejectionNotice, messages: Notifier) -> Dialog:
-    """Show a rejection in full. Its author can clear the notice, and staff can dismiss a student's work."""
+    """Open a dialog that explains why a write was rejected.
+
+    The write's author can clear the notice there. Staff can dismiss a student's rejected submission.
+    """
     is_own = notice.row.author == session.person.number
     prompt = ConfirmPrompt(notice.heading, notice.text, _("Clear notice") if is_own else _("Dismiss"))
     action = partial(clear_notice if is_own else dismiss_submission, session, notice.row.rejection)

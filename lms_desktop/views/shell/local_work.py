@@ -31,7 +31,13 @@ NODE_TIMEOUT_S = 5.0
 
 @dataclass(frozen=True, slots=True)
 class Reminders:
-    """Titles of unsubmitted assignments by number, and names of open and of edited files."""
+    """The unfinished work of which a user is reminded before they leave.
+
+    Attributes:
+        assignments: The titles of assignments with unsubmitted work, by ID.
+        open_files: The names of files that are still open in another program.
+        edited_files: The names of files that were edited on this computer only.
+    """
 
     assignments: dict[int, str]
     open_files: list[str]
@@ -74,7 +80,10 @@ def _next_step(session: Session) -> str:
 
 
 class ReminderDialog(Dialog):
-    """Accepted if the user leaves anyway; `action` is the text of that button."""
+    """Reminds a user who is leaving of unsubmitted work and open files.
+
+    The dialog is accepted if they leave anyway. `action` is the label of the button that does so.
+    """
 
     def __init__(self, parent: QWidget, context: PageContext, pending: Reminders, action: str) -> None:
         super().__init__(parent, "reminder", _("Before you leave"), action, context.messages)
@@ -118,7 +127,11 @@ class ReminderDialog(Dialog):
 
 
 class EditedFilesDialog(Dialog):
-    """Open, save or delete edited working copies, or accept late saves. Closing it keeps them."""
+    """Lists the files that the user has edited in other programs, to open, save or delete them.
+
+    The user can also accept changes that a program saved after they signed out. Closing the dialog keeps all
+    files.
+    """
 
     def __init__(
         self,

@@ -15,7 +15,10 @@ from lms_desktop.views.widgets.notifications import Notifier
 
 
 class SchoolSignIn:
-    """The window's use of a school account. It keeps no keys: each use reads the home folder again."""
+    """Signs a student in through their operating system account, without a passphrase.
+
+    It keeps no keys: each sign-in reads the secret from the account's home folder again.
+    """
 
     def __init__(
         self,
@@ -33,7 +36,7 @@ class SchoolSignIn:
         self._is_automatic = True
 
     async def offer(self) -> None:
-        """Update the sign-in form, or skip it if nobody has used this window yet."""
+        """Offer the OS account's student on the sign-in form, or sign them in if the window is unused."""
         view = self._view
         try:
             session = await sign_in_with_account(self._link, self._account, self._user_data)
@@ -57,7 +60,7 @@ class SchoolSignIn:
         return session
 
     async def on_signed_in(self, session: Session, messages: Notifier) -> None:
-        """Link the account, or renew its link, if it is the user's own."""
+        """If the OS account belongs to the user, link it for automatic sign-in or renew its link."""
         self._is_automatic = False
         if await link_account(session, self._account):
             messages.info(
@@ -65,5 +68,5 @@ class SchoolSignIn:
             )
 
     async def lock_desktop(self) -> None:
-        """Lock the desktop, because anyone who can use it can read the secret."""
+        """Lock the OS desktop, because anyone using it can read the sign-in secret in the home folder."""
         await asyncio.to_thread(self._account.lock_screen)

@@ -478,7 +478,7 @@ class Shell(QWidget):
             self.refresh_status()
 
     def show_edited_files(self, *, always: bool = False) -> None:
-        """List the edited working copies, by default only if one exists nowhere else."""
+        """List the files edited in other programs. Unless `always`, only if one has no other copy."""
         self.tasks.start(self._show_edited_files(always), key="offer")
 
     async def _load_edited(self) -> list[working_copies.EditedFile]:
@@ -628,7 +628,10 @@ class Shell(QWidget):
         return self._repeat(self._report_signed_in, signed_in.REPORT_INTERVAL_MS)
 
     def _report_signed_in(self) -> None:
-        """Let teachers see whether a student is at this computer. Failures only cost them a suggestion."""
+        """Report whether a student is signed in here, which teachers see when they take attendance.
+
+        Failures are not shown, because the report is only a suggestion to the teacher.
+        """
         if self.session.person.role is Role.STUDENT:
             self.tasks.start(
                 signed_in.report_signed_in(self.session, is_signed_in=self.page is not None),
@@ -637,14 +640,21 @@ class Shell(QWidget):
             )
 
     def _refresh_pins(self) -> None:
-        """Failures are not shown: the next sign-in tries again."""
+        """Update the pins of a student's paired browsers: the signed list of their courses' public keys.
+
+        Failures are not shown, because the next sign-in tries again.
+        """
         if self.session.person.role is Role.STUDENT:
             self.tasks.start(
                 refresh_pins(self.session), key="pins", on_error=lambda error: isinstance(error, ClientError)
             )
 
     def _on_status(self, status: NodeStatus) -> None:
-        """Every command in the school advances the log. If that is all, the checkpoint update can wait."""
+        """Handle a status event from the node.
+
+        Every command in the school causes one. If only the log position has advanced, updating the user's
+        audit checkpoint is left to a timer.
+        """
         is_routine = self._node_status is not None and status.only_advances(self._node_status)
         if not is_routine or self.session.checkpoints.state is not LedgerState.CURRENT:
             self.show_node_status(status)

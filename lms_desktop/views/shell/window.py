@@ -52,7 +52,10 @@ STAGE_POLL_INTERVAL_S = 1.0
 UPDATE_POLL_INTERVAL_MS = 500
 CLEANUP_TIMEOUT_S = 2.0
 QUIT_SETTLE_S = 60.0
-"""On quitting, a file saved this recently counts as still open: no later check can tell."""
+"""On quitting, a file saved within this many seconds is assumed to be still open in another program.
+
+The app cannot check again later, as it does after a sign-out.
+"""
 AUTO_SIGN_OUT_MINUTES = 15  # after a student's screen is locked
 PRELOADED_MODULES = (
     "lms_desktop.client.signin",
@@ -172,9 +175,10 @@ class AppWindow(QWidget):
         self.copy_watcher.start()
 
     def _show_version_notice(self) -> None:
-        """An installer restarts the node, but leaves open windows running the previous version.
+        """Show a notice if the node runs a different version from this window.
 
-        Until the node is back, show the progress of its update, or why it refuses to start.
+        That happens because an installer restarts the node, but leaves open windows running. While the node
+        is down, the notice shows the progress of its update, or why it refuses to start.
         """
         from lms_desktop.client.node_client import version_mismatch_notice
         from lms_desktop.protocol.startup import read_startup_status
@@ -275,7 +279,7 @@ class AppWindow(QWidget):
             self.tasks.start(self._wait_for_stage(), key="stage")
 
     def _update_language(self) -> None:
-        """Apply a changed language, unless a session's pages exist in the previous one."""
+        """Apply a changed interface language, unless a user's pages are already open in the old one."""
         language = self._preferences.interface_language
         if language == self._language or self.session is not None or self.tasks.is_running("attempt"):
             return

@@ -1,4 +1,7 @@
-"""Polls working copies: notices the current user's saves and encrypts everyone else's."""
+"""Polls working copies: the decrypted files that users open in other programs.
+
+The watcher reports saves by the signed-in user, and encrypts the files of everyone else.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ if TYPE_CHECKING:
 POLL_INTERVAL_MS = 5_000
 LATE_SAVE_SOURCE = "late_save"
 SETTLE_S = 2.0
-"""A program may take several steps to save; its files are not removed in between."""
+"""The seconds for which a changed file is left in place, as a program may save it in several steps."""
 
 
 class WorkingCopyWatcher(QObject):

@@ -227,7 +227,7 @@ class WelcomeView(QWidget):
             first.setFocus()
 
     def _suggest_locale(self, zone_index: int) -> None:
-        """Follow the time zone, unless the user has chosen something else."""
+        """Preselect the locale that suits the chosen time zone, unless the user has picked another."""
         if self.language.box.currentData() == self._suggested.tag:
             self._suggested = suggest_locale(self.zone.itemText(zone_index))
             self.language.set_tag(self._suggested.tag)

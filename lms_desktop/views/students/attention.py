@@ -45,7 +45,7 @@ def _describe_unreadable(report: AttentionReport) -> str:
 
 
 class AttentionSection(QObject):
-    """Keeps the dashboard's card current in a task of its own, so that the rest never waits for it."""
+    """Updates the "Needs attention" card in a separate task, so that it never delays the dashboard."""
 
     def __init__(self, page: Page) -> None:
         super().__init__(page)

@@ -54,7 +54,7 @@ ICON_SIZE = 30
 
 
 class StudentPage(Page):
-    """The route's key is the student's person number."""
+    """Shows staff an overview of one student. `route.key` is the student's ID."""
 
     reload_on = ATTENTION_CHANGES | Changes.MESSAGES
 
@@ -237,7 +237,7 @@ def _build_totals(standing: CourseStanding, zone: str) -> list[QWidget]:
 
 
 def _build_figures(standing: CourseStanding, zone: str) -> list[QWidget]:
-    """A course without any work, such as a tutor group, has only attendance."""
+    """Build the summary figures for one course. A course without any work shows only attendance."""
     has_work = bool(standing.book.items) or standing.line.percent is not None
     figures = _build_totals(standing, zone) if has_work else []
     attendance = standing.attendance

@@ -19,7 +19,7 @@ MIN_EDITOR_HEIGHT = 400
 
 
 class AnswerSync(QWidget):
-    """Keeps a text field and an assignment's `AnswerAutosave` equal, and says how far it is saved.
+    """Synchronises a text field with an assignment's `AnswerAutosave`, and shows the save status.
 
     The owner places `banner` above the field.
     """
@@ -116,7 +116,7 @@ class TypedAnswerEditor(QWidget):
         self._context.run_in_background(self._load(latest))
 
     def refresh(self, latest: SubmissionRow | None) -> None:
-        """Follow a change: staff may have collected the answer, or restored access to it."""
+        """Update the editor after a reload, as staff may have collected the answer or restored access."""
         self._sync.attach(latest.number if latest else 0)
         if self._sync.autosave.warning:
             self._context.run_in_background(self._sync.autosave.load())

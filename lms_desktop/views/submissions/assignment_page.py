@@ -86,7 +86,10 @@ MAX_PAGE_WIDTH = 1500
 
 
 class AssignmentPage(Page):
-    """Shows one assignment to the signed-in student. The route's `item` may be a topic's post to show."""
+    """Shows one assignment to the signed-in student.
+
+    `route.key` is the assignment ID. For a discussion, `route.item` may be the ID of a post to show.
+    """
 
     reload_on = (
         Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.SUBMISSIONS | Changes.GRADES | Changes.DISCUSSIONS
@@ -210,7 +213,11 @@ class AssignmentPage(Page):
             await mark_grade_seen(self.session, assignment=self._assignment)
 
     async def _follow_new_id(self, old: AssignmentDetails) -> bool:
-        """Open the assignment's new page if it has one. Raises `UnpublishedError` while it is a draft."""
+        """If the assignment was published again under a new ID, open that page and return True.
+
+        Raises:
+            UnpublishedError: The assignment is currently a draft.
+        """
         self.assignment_id = None  # so that the page hears of the new ID
         current = await find_current_id(self.session, old.row)
         if current == self._assignment:

@@ -39,11 +39,13 @@ MAX_EDITED_SHOWN = 20
 
 
 class FileSelection(QWidget):
-    """Checks chosen files, and keeps the selection as a local autosave. It shows a picker until there is one.
+    """Validates the files that a student chooses, and keeps the selection as a local autosave.
+
+    It shows a file picker while nothing is selected.
 
     Attributes:
-        error_banner: Laid out by the owner, because it outlasts the selection.
-        is_locked: Set while a submission is being sent, so that a slow check cannot replace it.
+        error_banner: The owner adds this to its layout, so that an error stays after the selection is gone.
+        is_locked: Set while a submission is being sent, so that a slow validation cannot replace its files.
     """
 
     selected = Signal()
@@ -132,7 +134,10 @@ class FileSelection(QWidget):
         self.picker.drop_zone.choose.setFocus()
 
     async def mark_submitted(self, prepared: api.PreparedSubmission) -> bool:
-        """Forget the selection, even after the page has closed. Return whether it had the typed answer."""
+        """Clear the selection once it is submitted, and return whether it included the typed answer.
+
+        This also works after the page has closed.
+        """
         self._set_prepared(None)
         self._remove_temp_folders()
         contents = [(chosen.path, chosen.file.sha256) for chosen in prepared.files]
@@ -387,7 +392,7 @@ class FileSelection(QWidget):
             )
 
     def show_error(self, error: Exception) -> bool:
-        """Show an error in the banner, and return whether that says all there is to say."""
+        """Show an error in the banner. Return False if it also has technical details to report."""
         message = describe_error(error)
         self._end_check(f"{message.text} {message.hint}".strip())
         if self.picker.isVisible():

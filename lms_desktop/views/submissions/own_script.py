@@ -1,4 +1,4 @@
-"""A student's returned script: its card on the assignment page, and the page that shows it."""
+"""A student's graded script (their scanned test): its card on the assignment page, and its own page."""
 
 from PySide6.QtWidgets import QWidget
 
@@ -55,7 +55,10 @@ async def load_script_card(context: PageContext, row: AssignmentRow) -> QWidget 
 
 
 class OwnScriptPage(Page):
-    """Shows the student's script with its annotations. `route.item` may be an `ItemPrompt.item` to go to."""
+    """Shows the student's scanned test with its annotations.
+
+    `route.item` may identify a question (`ItemPrompt.item`) whose answer to scroll to.
+    """
 
     reload_on = Changes.GRADES | Changes.PAPER
 
@@ -87,7 +90,7 @@ class OwnScriptPage(Page):
         self.context.run_in_background(mark_script_seen(session, assignment=self._assignment))
 
     async def _go_to_answer(self, script: Script) -> None:
-        """It runs after `load`, when the viewer has its size."""
+        """Scroll to the requested answer and highlight it. Call it after `load`, once the viewer is sized."""
         reader = self.script.file.reader
         self.script.file.focus()
         place = None if self._item is None else find_answer_place(script, self._item)

@@ -48,8 +48,8 @@ class _Attempts:
     """One student's attempts at a quiz.
 
     Attributes:
-        is_open: The ledger has no submission for one of them.
-        is_queued: That submission is waiting in the outbox.
+        is_open: Whether an attempt has been started and has no submission in the ledger.
+        is_queued: Whether that attempt's submission is waiting in the outbox.
     """
 
     quiz: QuizRow
@@ -72,7 +72,7 @@ class _Attempts:
 
     @property
     def settings(self) -> QuizSettings:
-        """Those of the attempt that the student would continue or start."""
+        """The quiz settings that apply to the attempt that the student would continue or start."""
         if self.is_queued or not self.can_continue:
             return self.quiz.settings
         if self.is_open:

@@ -63,7 +63,10 @@ class ExcludedDialog(Dialog):
 
 
 class PlacementDialog(Dialog):
-    """Asks what each ambiguous path replaces. No answer is preselected, because a wrong one drops a file."""
+    """Asks whether each newly chosen file replaces a file of the submission or is added to it.
+
+    No answer is preselected, because a wrong answer would drop a file.
+    """
 
     def __init__(
         self,

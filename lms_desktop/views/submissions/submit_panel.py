@@ -41,7 +41,7 @@ COMMIT_TIMEOUT_S = 600.0
 class SubmitPanel(Card):
     """Offers one way to submit at a time: a typed answer, the workspace or uploaded files.
 
-    The page lays out `receipt`, and places `submit_bar` outside its scroll area.
+    The owning page must add the `receipt` widget to its layout, and put `submit_bar` outside its scroll area.
     """
 
     selection_shown = Signal(bool)
@@ -92,7 +92,7 @@ class SubmitPanel(Card):
         self._title = label(_("Your submission"), "section", wrap=True)
         self._closed_banner = Banner()
         self.notices = (self.error_banner, self._closed_banner, self._editor.banner, *self.workspace.notices)
-        """The banners that come and go, for the page to lay out."""
+        """The panel's error and warning banners, which the owning page adds to its layout."""
         self._sections = (
             self.selection,
             self._editor,
@@ -290,7 +290,11 @@ class SubmitPanel(Card):
         self.context.run_save(self._send(prepared, note))
 
     async def _send(self, prepared: api.PreparedSubmission, note: str) -> bool:
-        """Write the submission to the outbox, and return whether that succeeded."""
+        """Hand the submission to the local node's outbox, and return whether that succeeded.
+
+        On success, the selection is cleared and the panel follows the delivery. On failure, the files stay
+        selected and the error is shown.
+        """
         try:
             item = await api.submit_files(
                 self.session,

@@ -1,4 +1,7 @@
-"""Sync status: pending writes, upload progress, and work that needs rewrapping after a key reset."""
+"""Sync status: pending writes, upload progress, and work that is unreadable after a key reset.
+
+When a student gets new keys, staff must rewrap their earlier work: encrypt its keys for the student again.
+"""
 
 from __future__ import annotations
 

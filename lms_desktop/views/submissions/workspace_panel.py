@@ -1,4 +1,4 @@
-"""The student's workspace on the assignment page."""
+"""The assignment page's panel for a workspace: a student's folder that syncs between computers."""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -221,14 +221,15 @@ class WorkspacePanel(QWidget):
             self.preferred.emit()
 
     def set_leading(self, is_leading: bool) -> None:
-        """Say whether it may have the page's primary action, because nothing else is being submitted."""
+        """Set whether the panel may show the page's primary button: if nothing else is being submitted."""
         self._is_leading = is_leading
         self.update_status()
 
     def _show_folder_controls(self, *, is_expanded: bool) -> None:
-        """Only programs need a folder. Until it is used, other work offers it in the menu.
+        """Show the workspace's full controls if `is_expanded`, or else only a menu entry that starts it.
 
-        A link offers it too if there are attachments, which may be starter files.
+        The collapsed form suits work other than programs, which needs no folder. It also has a link if the
+        assignment has attachments, because they may be starter files.
         """
         content = self.workspace.row.content
         takes_files = content.submission_type is SubmissionType.FILES or content.files is not None

@@ -66,7 +66,10 @@ RELEVANCE_ICONS = {
 
 
 class RecordAnswerCard(Card):
-    """An answer from the school's records. Readers other than the author see only its topic."""
+    """Shows a tutor answer that comes from the student's records, such as due dates or grades.
+
+    Anyone other than the student who asked sees only the topic of the answer.
+    """
 
     def __init__(self, name: str, zone: str, navigate: Callable[[Route], Any] | None) -> None:
         super().__init__(gap=10)
@@ -441,7 +444,7 @@ class ExchangeCard(QFrame):
         )
 
     def _show_explain(self, state: ExchangeState) -> None:
-        """End an answer that has only its quotes with the offer to generate the rest."""
+        """If the tutor put off generating an answer and gave only quotes, show the Explain button."""
         clear_layout(self._explain)
         retry = self._actions.retry if state.is_deferred else None
         self._explain_row.setVisible(retry is not None)

@@ -43,7 +43,10 @@ class SafetyCard(Card):
 
 
 class TellInstructorDialog(Dialog):
-    """Sends an ordinary private question, so that its record looks like any other."""
+    """Lets a student who may be at risk ask an instructor for help.
+
+    It sends an ordinary private message, so that the stored record does not stand out from others.
+    """
 
     def __init__(
         self, parent: QWidget, context: PageContext, course: int, assignment: int | None, message: str

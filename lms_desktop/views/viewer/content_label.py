@@ -7,7 +7,10 @@ from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 
 
 class ContentLabel(RichTextLabel):
-    """A page, instructions or an announcement. Its item links lead into `course`, which may be set later."""
+    """Displays the Markdown of a course page, instructions or an announcement.
+
+    Links to course items are looked up in the course whose ID is `course`, which may be set later.
+    """
 
     def __init__(
         self, context: PageContext, course: int, object_name: str, accessible_name: str, text: str = ""

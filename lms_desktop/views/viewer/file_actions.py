@@ -32,7 +32,10 @@ from lms_desktop.views.widgets.tasks import TaskScope
 
 FetchBytes = Callable[[], Awaitable[bytes]]
 FileLabel = str | FileEntry | Callable[[], str | FileEntry]
-"""A PDF's title or a file, or a function that returns one if the current file can change."""
+"""What a saved or opened file is named after: a PDF's title or a `FileEntry`.
+
+Use a function that returns either if the current file can change.
+"""
 # fmt: off
 SAFE_EXTENSIONS = frozenset((
     "pdf", "png", "jpg", "jpeg", "gif", "bmp", "webp", "tif", "tiff", "heic", "svg", "txt", "md", "csv",

@@ -94,9 +94,9 @@ class FileView(QWidget):
         self.format_name: Callable[[str], str] = str
         """Turns a file name into the text that is displayed for it."""
         self.media_tools_slot: QWidget | None = None
-        """Holds the tools while a recording is shown, instead of a row above it."""
+        """If set, the widget that holds the tools for video and audio, instead of a row above the player."""
         self.page_sizes: Sequence[tuple[float, float]] = ()
-        """Of the latest file that was decoded, in points and before the user rotates it."""
+        """The (width, height) in points of each page of the last decoded file, before any rotation."""
         self._tasks = tasks
         self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
         self._document: PreviewDocument | None = None  # set only for unpaginated content

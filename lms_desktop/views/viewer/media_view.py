@@ -172,7 +172,7 @@ class MediaView(QWidget):
     def __init__(self, area: str, data: bytes, subtitles: Mapping[str, bytes]) -> None:
         super().__init__()
         self.state: PlayerState | None = None
-        """None until the file has loaded."""
+        """The player's latest state, or None until the file has loaded."""
         self._changes = PlayerControls(subtitles=next(iter(subtitles.values()), None))
         self._subtitle_sources: list[bytes | int] = [NO_SUBTITLES, *subtitles.values()]
         self.surface = named(VideoSurface(), f"{area}.picture", _("Play or pause"))

@@ -140,7 +140,7 @@ class RichTextView(QTextBrowser):
             self._loading.start(self._load_embeds())
 
     def fix_direction(self, is_rtl: bool) -> None:
-        """Start every paragraph on one side, whatever its language and the course's."""
+        """Force one text direction on every paragraph, regardless of its language and the course's."""
         self._is_direction_fixed = True
         if is_rtl or self._in_rtl or has_right_to_left(self.toPlainText()):
             self._in_rtl = is_rtl
@@ -415,7 +415,10 @@ def _has_table(content: RichText) -> bool:
 
 
 def _wrap_mode(content: RichText) -> QTextOption.WrapMode:
-    """If words may break, Qt narrows a wide table's columns to a few letters instead of scrolling."""
+    """Return the wrap mode for content: long words may break, unless the content has a table.
+
+    If words may break, Qt narrows a wide table's columns to a few letters instead of scrolling.
+    """
     if _has_table(content):
         return QTextOption.WrapMode.WordWrap
     return QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere

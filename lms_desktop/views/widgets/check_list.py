@@ -30,7 +30,7 @@ class CheckRowDelegate(BidiDelegate):
 
 
 class CheckList(QListWidget):
-    """Emits `itemChanged` when the user toggles an item."""
+    """A list of labelled check boxes, each for one ID. Emits `itemChanged` when the user toggles one."""
 
     def __init__(self, object_name: str, accessible_name: str) -> None:
         super().__init__()

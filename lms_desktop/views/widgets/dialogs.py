@@ -86,7 +86,10 @@ class FormErrorBanner(Banner):
 
 
 ActionRisk = Literal["", "visible", "danger"]
-"""Why an action must not be triggered by accident: others see it at once, or it is irreversible."""
+"""Why an action must not be triggered by accident, or "" if it is harmless.
+
+"visible" means that other people see its result at once, and "danger" that it cannot be undone.
+"""
 WINDOW_MARGIN = 24  # pixels between a dialog and the edges of its window
 PADDING = 24  # pixels between a dialog's sides and its content
 GAP = 12

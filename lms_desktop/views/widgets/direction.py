@@ -1,6 +1,7 @@
-"""What Qt does not mirror by itself in a right-to-left interface, and the painting of mixed directions.
+"""Right-to-left support that Qt lacks: mirroring custom geometry, and painting text of mixed directions.
 
-Geometry is written for left to right, as in Qt's own layouts, and passed through `mirrored`.
+Geometry is written for left to right, as in Qt's own layouts, and passed through `mirrored`. Text is given
+Unicode bidi isolates: invisible characters that keep a run of one direction from reordering its neighbours.
 """
 
 from typing import Any
@@ -40,12 +41,12 @@ def arrow_step(event: QKeyEvent) -> int:
 
 
 def displayed(text: str) -> str:
-    """Return text as it must be passed to `QPainter.drawText`."""
+    """Return text with the Unicode bidi isolates that `QPainter.drawText` needs to order it correctly."""
     return isolate(text, in_rtl=QGuiApplication.isRightToLeft())
 
 
 class BidiStyle(MnemonicStyle):
-    """Isolates the text of labels, buttons, tabs, headers and tooltips as it is painted."""
+    """Adds Unicode bidi isolates to labels, buttons, tabs, headers and tooltips as they are painted."""
 
     def drawItemText(
         self,
@@ -57,7 +58,8 @@ class BidiStyle(MnemonicStyle):
         text: str,
         textRole: QPalette.ColorRole = QPalette.ColorRole.NoRole,  # noqa: N803
     ) -> None:
-        # A label takes its direction and its side from its first letter, which parts it from its neighbours.
+        # Qt takes a label's direction and alignment from its first letter, which can put it on the opposite
+        # side from its neighbours. Use the interface's direction instead.
         if flags & (_FORCE_LTR if QGuiApplication.isRightToLeft() else _FORCE_RTL):
             flags ^= _FORCE_LTR | _FORCE_RTL
             if flags & _SIDES:
@@ -66,7 +68,7 @@ class BidiStyle(MnemonicStyle):
 
 
 class BidiDelegate(QStyledItemDelegate):
-    """Isolates the text of a list's or a table's cells, which does not pass through `BidiStyle`."""
+    """Adds Unicode bidi isolates to the cells of a list or table, which `BidiStyle` does not paint."""
 
     def displayText(self, value: Any, locale: QLocale | QLocale.Language) -> str:
         return displayed(super().displayText(value, locale))
@@ -90,7 +92,11 @@ class PlainTextEdit(QPlainTextEdit):
 
 
 class SelectableLabel(QLabel):
-    """Qt paints selectable text without the style, so this holds the isolates and hides them from callers."""
+    """A label with selectable text that displays mixed directions correctly.
+
+    Qt paints selectable text without `BidiStyle`, so this label inserts the bidi isolates itself. `text`
+    returns the text without them.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -119,7 +125,10 @@ class SelectableLabel(QLabel):
         return _DIRECTION_MARKS[is_rtl] + isolate(line, in_rtl=is_rtl)
 
     def _clean_clipboard(self) -> None:
-        """Remove the marks from what was copied here. A label has no hook for copying."""
+        """Remove the invisible direction characters from text that was copied from this label.
+
+        This runs after the clipboard has changed, because `QLabel` has no hook for copying.
+        """
         clipboard = QGuiApplication.clipboard()
         if not self.hasSelectedText() or clipboard.text().split() != self.selectedText().split():
             return

@@ -127,7 +127,10 @@ class DayEdit(AnyDigitsMixin, QDateEdit):
 
 
 def _drop_uneven_weekday(field: QDateTimeEdit) -> None:
-    """Qt misplaces typed digits when the weekday's name changes length, as it does in Arabic and Hindi."""
+    """Remove the weekday from a field's format if the weekdays' short names differ in length.
+
+    Qt misplaces typed digits when the name changes length, as it does in Arabic and Hindi.
+    """
     names = (field.locale().dayName(day, QLocale.FormatType.ShortFormat) for day in range(1, 8))
     if len(set(map(len, names))) > 1:
         field.setDisplayFormat(re.sub(r"ddd\W*", "", field.displayFormat()))
@@ -142,7 +145,7 @@ def first_day_of_week(zone: str) -> Qt.DayOfWeek:
 
 
 def _set_format(field: QDateTimeEdit, pattern: str) -> None:
-    """A right-to-left field would reverse its sections, and show 17:00 as 00:17."""
+    """Set a field's format and make it left-to-right. A right-to-left field would show 17:00 as 00:17."""
     field.setLayoutDirection(Qt.LayoutDirection.LeftToRight)
     field.setDisplayFormat(pattern)
 
@@ -188,7 +191,7 @@ class DueDateNotice(Banner):
         self.refresh()
 
     def set_past_warning(self, text: str) -> None:
-        """Replace what it says about a due date in the past."""
+        """Set the warning that is shown when the due date is in the past."""
         self._past_warning = text
         self.refresh()
 

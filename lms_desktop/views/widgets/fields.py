@@ -170,7 +170,7 @@ class DropDown(QComboBox):
 
 
 class _FoldingCompleter(QCompleter):
-    """Compares folded text, and inserts the entry as it is written."""
+    """A completer that ignores case and accents when matching, but inserts the entry unchanged."""
 
     def __init__(self, entries: Sequence[str], parent: QWidget) -> None:
         super().__init__(parent)

@@ -24,7 +24,7 @@ MIRRORED_ICONS = (
     "sign-out",
     "undo",
 )
-"""These point along the reading direction, and are named for left to right."""
+"""The icons that are flipped in a right-to-left interface. Their names describe the left-to-right form."""
 
 
 @cache

@@ -13,11 +13,11 @@ from lms_desktop.views.widgets.fields import DropDown, make_completer
 
 
 class LocaleField(QWidget):
-    """A list that can be searched by typing, above what the choice means.
+    """A searchable drop-down of languages and regions, above a description of the selected one.
 
     Args:
-        tag: The stored choice, which may be empty.
-        inherited: What applies if it is.
+        tag: The stored locale tag, or "" if none has been chosen.
+        inherited: The school's locale, which applies to a course that has not chosen one.
     """
 
     def __init__(self, object_name: str, tag: str, inherited: Locale = NO_LOCALE, hint: str = "") -> None:

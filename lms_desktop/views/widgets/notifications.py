@@ -152,7 +152,11 @@ class Toast(StatusMessage):
         self._timer.timeout.connect(lambda: on_close(self))
 
     def set_on_top(self, is_on_top: bool) -> None:
-        """Show or hide the toast. A hidden warning waits to be read, but an action expires regardless."""
+        """Show the toast, or hide it behind a newer one.
+
+        A hidden toast's timer stops, so that it can still be read later. A toast with an action, such as
+        Undo, expires even while it is hidden.
+        """
         self.setVisible(is_on_top)
         if is_on_top and self._is_covered:  # It may have been covered before it was spoken.
             announce(self, self.message.full_text)
@@ -247,7 +251,7 @@ class ToastArea(QWidget):
 
 
 def _replaces(new: Notification, old: Notification) -> bool:
-    """Return whether `old` is no longer worth returning to once `new` has been shown."""
+    """Return whether the toast `new` should dismiss `old`, instead of only covering it for a while."""
     if (new.text, new.source) == (old.text, old.source):
         return True
     if old.action:

@@ -25,7 +25,10 @@ class SpinBox(AnyDigitsMixin, QSpinBox):
 
 
 class DecimalSpinBox(AnyDigitsMixin, QDoubleSpinBox):
-    """Either a point or a comma starts the decimals. Qt would take one of them to separate thousands."""
+    """A field for a decimal number that accepts either a point or a comma as the decimal separator.
+
+    Qt's own field would read one of them as a thousands separator.
+    """
 
     def validate(self, text: str, position: int) -> Any:
         text = plain_digits(text).replace(",", ".").replace(".", self.locale().decimalPoint())
@@ -33,4 +36,4 @@ class DecimalSpinBox(AnyDigitsMixin, QDoubleSpinBox):
 
 
 class IntegerValidator(AnyDigitsMixin, QIntValidator):
-    """For a line edit that holds a whole number."""
+    """Validates a line edit that holds a whole number, accepting the digits of any script."""

@@ -8,7 +8,7 @@ from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
 from PySide6.QtWidgets import QApplication, QWidget
 
 ANNOUNCEMENT_DELAY_MS = 300
-"""A change of focus, which often accompanies a message, would interrupt it."""
+"""The delay before a message is spoken. Without it, an accompanying change of focus would interrupt it."""
 
 
 def make_reachable(widget: QWidget) -> None:

@@ -139,7 +139,7 @@ class StatusBar(QFrame):
         self.setFixedHeight(MESSAGE_HEIGHT + 2)
         self._conditions = hbox(*conditions, gap=2)
         conditions_box = wrap_layout(self._conditions)
-        # They share what the toast leaves, so that its buttons stay in place.
+        # Lasting conditions share the space that the toast leaves, so its buttons stay in place.
         conditions_box.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
         self._machine = label("", "small")
         machine = hbox(IconLabel("machine", "muted", 14), self._machine, gap=6, margins=(12, 0, 16, 0))

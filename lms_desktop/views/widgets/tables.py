@@ -63,7 +63,10 @@ TEXT_EXTRA_WIDTH = 2 * PADDING + 4
 MIN_STRETCH_WIDTH = 150  # The table scrolls rather than elide a stretch column's text to less.
 MAX_PREFERRED_WIDTH = 480  # per column, in pixels
 FIXED_COLUMN_SHARE = 240
-"""Beyond these pixels a fixed column waits for the stretch columns, so one long name cannot squeeze them."""
+"""The width in pixels up to which a fixed column grows before the stretch columns have their share.
+
+This keeps one long name from squeezing the stretch columns.
+"""
 MEASURED_ROWS = 50
 LINK_ICON_SIZE = 16
 LINK_WIDTH = LINK_ICON_SIZE + 6  # with the gap before the text

@@ -15,10 +15,14 @@ _VIEW_STATES_PROPERTY = "view_states"
 
 
 class ViewStateMixin:
-    """A mixin for a widget. It calls `pop_view_state` once it can restore what `view_state` returned."""
+    """A mixin for widgets whose state, such as a filter or scroll position, is restored by Back.
+
+    The widget implements `view_state`. Once its content has loaded, it calls `pop_view_state` to get the
+    saved value.
+    """
 
     def view_state(self) -> object:
-        """Return where the user is. It must hold no decrypted content, because it survives locking."""
+        """Return the state to restore later. It survives locking, so it must hold no decrypted content."""
         raise NotImplementedError
 
 

@@ -15,7 +15,7 @@ from lms_desktop.views.widgets.common import FramelessScrollArea
 from lms_desktop.views.widgets.focus import release_focus
 
 RETAINED_ROWS = 30
-"""Rows are deleted only this far beyond the viewport, so that scrolling back does not rebuild them."""
+"""The number of rows kept on each side of the viewport, so that scrolling back does not rebuild them."""
 W = TypeVar("W", bound=QWidget)
 
 
@@ -49,7 +49,7 @@ class VirtualList(FramelessScrollArea, Generic[W]):
         self.verticalScrollBar().valueChanged.connect(self._on_scroll)
 
     def set_keys(self, heights: Mapping[int, int]) -> None:
-        """Show these keys in order. The values estimate the rows' heights in pixels."""
+        """Replace the rows. `heights` maps each row's key, in order, to its estimated height in pixels."""
         for key in self.rows.keys() - heights.keys():
             self.discard_row(key)
         self.keys = list(heights)

@@ -25,7 +25,7 @@ TESTS_COLUMN = 4
 
 @dataclass(frozen=True, slots=True)
 class LiveRow:
-    """One student. `name` and `tests` are as they may be displayed."""
+    """A student's row in the live view. In projector mode, `name` is "Hidden" and `tests` is None."""
 
     grading: GradingRow
     activity: StudentActivity
@@ -40,7 +40,7 @@ class LiveRow:
 
     @property
     def status(self) -> tuple[str, str]:
-        """A label and its colour tone."""
+        """The (text, tone) of the student's status label, such as "Started" or "Submitted"."""
         if (submission := self.grading.current_version) is not None:
             return _("Collected") if submission.is_collected else _("Submitted"), "success"
         return (_("Started"), "accent") if self.activity.presence.has_started else (_("Not started"), "")
@@ -214,7 +214,7 @@ class LiveClassPage(Page):
         return None if self._is_projecting else (row.grading.student, row.name)
 
     def _hands(self) -> list[LiveRow]:
-        """Return the selected students who are waiting, or else the first in the queue."""
+        """Return the selected students who have raised a hand or, with no selection, the first in line."""
         first = [row for row in self.table.rows.rows if row.activity.queue_position == 1]
         return [row for row in self.table.selected_rows() or first if row.hand]
 

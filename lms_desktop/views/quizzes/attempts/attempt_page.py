@@ -55,7 +55,10 @@ from lms_desktop.views.widgets.tasks import TaskScope
 
 DISPLAY_INTERVAL_MS = 250
 AWAY_AFTER_CHECKS = 3
-"""Opening a dialog or going full screen also deactivates the window for a moment."""
+"""The number of consecutive checks for which the window must be inactive before the student counts as away.
+
+One is not enough, because opening a dialog or going full screen also deactivates the window for a moment.
+"""
 LOW_TIME_MS = 5 * MINUTE
 OVERVIEW_WIDTH = 304
 NARROW_WIDTH = 860
@@ -109,7 +112,7 @@ class AttemptPage(Page):
 
     @property
     def prevents_idle_lock(self) -> bool:
-        """A student who is working on paper must not lose time to the lock screen."""
+        """True during a timed attempt, so that the app does not lock while the student works on paper."""
         attempt = self.view.attempt if self.view is not None else None
         return attempt is not None and attempt.is_editable and attempt.remaining_ms is not None
 

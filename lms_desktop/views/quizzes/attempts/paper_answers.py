@@ -13,7 +13,10 @@ from lms_desktop.views.widgets.common import Banner, Card, hbox, label
 
 
 class _PrintedText(ItemText):
-    """Results have no copy of the question's pictures, so this says where they are."""
+    """Question text in which each picture is replaced by a note that refers to the printed test.
+
+    The results that a student receives do not contain the pictures.
+    """
 
     def _embed_html(self, embed: Embed) -> str:
         if not isinstance(embed, AttachedImage):
@@ -23,7 +26,7 @@ class _PrintedText(ItemText):
 
 
 def answer_card(answer: OwnAnswer, *actions: QPushButton) -> Card:
-    """Build a card with the question as it was printed, what was read, and the result."""
+    """Build a card with the printed question, the answer that was read from the scan, and its score."""
     name = f"quiz_review.{answer.number}"
     result = answer.scored.result
     options = "".join(captioned(letter, text) for letter, text in answer.options)

@@ -43,9 +43,10 @@ MIN_PANE_HEIGHT: Final = 240
 
 
 class PracticePage(Page):
-    """The route's `key` is the course and its `item` a topic, a quiz's ID or a tuple of skills to review.
+    """Asks a student practice questions, resuming their unfinished round if there is one.
 
-    Unfinished rounds resume.
+    `route.key` is the course ID. `route.item` is what to practise: a topic, a quiz's ID or a tuple of skills
+    to review.
     """
 
     reload_on = Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.QUIZZES

@@ -68,7 +68,7 @@ class MoveQuestionsDialog(Dialog):
 
 
 class ItemBankPage(Page):
-    """`route.key` is the course."""
+    """Lists and edits the questions in a course's question bank. `route.key` is the course ID."""
 
     reload_on = Changes.ASSIGNMENTS | Changes.COURSES
 

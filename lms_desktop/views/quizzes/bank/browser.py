@@ -171,7 +171,11 @@ def new_question_button(
 
 
 def edit_question(parent: QWidget, context: PageContext, bank: ItemBank, row: BankQuestion) -> ItemDialog:
-    """Open the editor. Saving over someone else's change takes a second press."""
+    """Open the editor for a question in the bank.
+
+    If someone else changes the question meanwhile, the first Save shows a warning and the second overwrites
+    their version.
+    """
     base: QuizItem | None = row.item
 
     async def save(item: QuizItem) -> None:

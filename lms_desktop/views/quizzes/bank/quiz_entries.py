@@ -236,7 +236,10 @@ class QuizEntriesField(QWidget):
             dialog.accepted.connect(partial(self._on_edited, self._selected, row.item.points))
 
     def _on_edited(self, index: int, old_points: int) -> None:
-        """Points that the author has just changed replace those that an import set for this quiz."""
+        """Update a quiz entry after its question was edited.
+
+        If the author changed the question's points, drop any override of them that an import set.
+        """
         entry = self.entries[index]
         item = self._bank.items.get(entry.item)
         self._replace(index, FixedQuestion(entry.item) if item and item.points != old_points else entry)

@@ -56,7 +56,11 @@ class TextInput(QLineEdit):
 
 
 class OptionInput(ClosedWheelDropDown):
-    """A drop-down of a field's options. If it cannot show them properly, it refers to a numbered `legend`."""
+    """A drop-down of an answer field's options.
+
+    If any option is long or needs rich text, the entries read "Option 1", "Option 2" and so on, and `legend`
+    holds the numbered options for display beside it.
+    """
 
     def __init__(self, object_name: str, accessible_name: str, field: AnswerField) -> None:
         super().__init__(object_name, accessible_name)

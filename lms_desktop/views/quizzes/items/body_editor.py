@@ -39,7 +39,10 @@ class ItemTextEdit(RichTextEdit):
     to_html = item_html
 
     def _write(self, blocks: Sequence[Block]) -> str:
-        """End a heading or list of one line with a newline. Otherwise `item_html` would show its markup."""
+        """Convert blocks to Markdown, adding a newline after a heading or list that has only one line.
+
+        Without the newline, `item_html` would display the markup literally.
+        """
         text = super()._write(blocks)
         is_formatted = any(block.tag != "p" and any(leaves([block])) for block in blocks)
         return f"{text}\n" if is_formatted and text and "\n" not in text else text
@@ -97,7 +100,8 @@ class EditorColumn(NamedTuple):
     """Edits one attribute of each row with the input that `create(object_name, title)` returns.
 
     Attributes:
-        in_prompt: Students see it, so a correction of the key cannot change it.
+        in_prompt: Whether students see the attribute. If so, it is locked while staff correct the answer key
+            of a published quiz.
     """
 
     attribute: str
@@ -202,10 +206,13 @@ class RowsEditor(QWidget):
 
 
 class BodyEditor(QWidget):
-    """Edits an `ItemBody`. A subclass implements `build` and calls `bind` for each attribute.
+    """Base class of the editors for the part of a question that depends on its type (an `ItemBody`).
 
-    `supports` is `Session.supports`. Offer a setting only if it accepts a body that uses the setting.
-    Numbers are shown and typed in `locale`, the course's.
+    A subclass implements `build`, and calls `bind` there for each attribute.
+
+    Args:
+        supports: `Session.supports`. Offer a setting only if this accepts a body that uses the setting.
+        locale: The course's locale, in which numbers are shown and typed.
     """
 
     PROMPT_ATTRIBUTES: ClassVar[tuple[str, ...]] = ()
@@ -270,7 +277,10 @@ def credit_columns() -> tuple[EditorColumn, ...]:
 
 
 class NumberKeyInput(TextInput):
-    """A number or an expression that is shown and typed in `locale`. Its value is as keys are stored."""
+    """A field for a number or expression in an answer key.
+
+    The text is shown and typed in `locale`. `value` and `set_value` use the stored, locale-neutral form.
+    """
 
     def __init__(self, object_name: str, accessible_name: str, *, locale: Locale) -> None:
         super().__init__(object_name, accessible_name)

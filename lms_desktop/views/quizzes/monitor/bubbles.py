@@ -1,4 +1,4 @@
-"""Lets staff say which bubbles a student marked."""
+"""Lets staff enter which bubbles a student filled in on a scanned multiple-choice test."""
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Final
@@ -32,7 +32,7 @@ def name_field(fields: Sequence[AnswerField], index: int) -> str:
 
 
 def describe_readings(answer: PaperAnswer) -> str:
-    """Say which printed letters count, and who decided that, with a line for each field."""
+    """Describe which bubbles count as filled in, and who decided that, with one line per answer field."""
     lines = (
         (name_field(answer.prompt.fields, field.group.field), _describe_reading(field))
         for field in answer.bubbles
@@ -68,11 +68,14 @@ class BubbleChooser(QWidget):
 
     @property
     def marked(self) -> tuple[int, ...] | None:
-        """The chosen positions, or None while nothing has been chosen."""
+        """The positions of the chosen bubbles. Empty for "no answer", and None while nothing is chosen."""
         return () if self._blank.isChecked() else self._checked() or None
 
     def press(self, event: QKeyEvent) -> bool:
-        """Apply a letter, a digit or 0, and return whether the key was one of those."""
+        """Handle a key that toggles a bubble (its letter or number) or means no answer (0).
+
+        Returns False for any other key.
+        """
         text = event.text().upper()
         if text == "0":
             self._choose(())

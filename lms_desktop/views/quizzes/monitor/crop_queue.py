@@ -1,4 +1,7 @@
-"""The base class of the pages that go through a class's scripts one crop at a time."""
+"""The base class of the pages on which staff step through a class's scanned answers.
+
+A crop is the part of a scanned page that holds one answer. It is open until someone has checked or graded it.
+"""
 
 import asyncio
 from collections import Counter
@@ -49,13 +52,13 @@ V = TypeVar("V")
 
 @dataclass(frozen=True, slots=True)
 class QueuedCrop(Generic[V]):
-    """One stop of a queue.
+    """One scanned answer in the queue.
 
     Attributes:
-        key: It changes with the scans and the bubbles that an answer is for.
-        value: What a person has entered for it.
-        is_open: It still waits for a person.
-        field: An index into `PaperAnswer.bubbles`, if it is about one field.
+        key: Identifies the crop. It changes if the answer's scans or bubbles change.
+        value: What staff have entered for the answer.
+        is_open: Whether the answer still needs to be checked or graded.
+        field: An index into `PaperAnswer.bubbles`, if the crop shows a single answer field.
     """
 
     key: Hashable
@@ -67,13 +70,17 @@ class QueuedCrop(Generic[V]):
 
 
 class CropQueuePage(Page, Generic[V]):
-    """Enter saves and goes to the next open crop. Saves are queued, so it never waits for the network."""
+    """Base class of pages that show one scanned answer at a time for staff to check or grade.
+
+    Enter saves and goes to the next unfinished answer. Saves are queued, so the user never waits for the
+    network.
+    """
 
     reload_on = Changes.GRADES | Changes.QUIZZES | Changes.PEOPLE | Changes.COURSES
     needs_full_width = True
 
     def __init__(self, context: PageContext, route: Route, name: str, done: str) -> None:
-        """`name` starts the object names, and `done` is the message for a queue with nothing open."""
+        """`name` is the prefix of the object names, and `done` is the message for a finished queue."""
         super().__init__(context)
         self.assignment_id = route.key
         self.scoring = BackgroundScoring(self, route.key)
@@ -115,7 +122,7 @@ class CropQueuePage(Page, Generic[V]):
         self.set_content(wrap_layout(vbox(*parts, margins=(24, 16, 24, 12), stretch=1)))
 
     def list_crops(self, questions: Sequence[ScriptQuestion]) -> list[QueuedCrop[V]]:
-        """Return the queue, given every answer of the class."""
+        """Return the crops to step through, selected from every scanned answer of the class."""
         raise NotImplementedError
 
     def show_crop(self, crop: QueuedCrop[V]) -> None:
@@ -173,11 +180,11 @@ class CropQueuePage(Page, Generic[V]):
         return next((index for index in indexes if self.crops[index].is_open), len(self.crops))
 
     def advance(self) -> None:
-        """Go to the next crop that is open, which may be one that was skipped."""
+        """Go to the next answer that is still unfinished, which may be one that the user skipped."""
         self.move_to(self._next_open(min(self._index + 1, len(self.crops))))
 
     def step(self, offset: int) -> None:
-        """Go to a neighbouring crop, whether or not it is open."""
+        """Go to a neighbouring answer in the queue, even if it is already finished."""
         if 0 <= self._index + offset < len(self.crops):
             self.move_to(self._index + offset)
 
@@ -213,7 +220,10 @@ class CropQueuePage(Page, Generic[V]):
         announce(self, self.student.full_text)
 
     def _prefetch(self) -> None:
-        """`ScanImages` loads the latest request first, so the farthest page is requested first."""
+        """Start loading the scans of the next unfinished answers.
+
+        They are requested in reverse order, because `ScanImages` loads the latest request first.
+        """
         later = [crop for crop in self.crops[self._index + 1 :] if crop.is_open][:PREFETCHED_PAGES]
         pages = [page for crop in later for page in scanned_pages(crop.question.script, crop.regions)]
         for page in reversed(pages[:PREFETCHED_PAGES]):
@@ -221,7 +231,8 @@ class CropQueuePage(Page, Generic[V]):
 
     def _show_pictures(self) -> None:
         if crop := self.current:
-            context = 0 if self._hides_names else CONTEXT  # It could reach the name at the top of the page.
+            # With hidden names, show no margin: it could include the name at the top of the page.
+            context = 0 if self._hides_names else CONTEXT
             script = crop.question.script
             extras = []
             if self._whole.isChecked():

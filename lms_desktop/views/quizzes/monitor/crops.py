@@ -25,7 +25,7 @@ OUTLINE_WIDTH: Final = 3
 MIN_ZOOM: Final = 0.4  # At 150 dpi, a bubble is then 11 pixels wide.
 MAX_EXTRA_PAGES: Final = 8
 WHOLE_PAGE: Final = MAX_PAGE_SIDE
-"""A `context` that covers any page."""
+"""A `context` margin for `CropView.show_regions` that is large enough to show the whole page."""
 
 
 def page_images(page: Page) -> ScanImages:
@@ -40,13 +40,16 @@ def scanned_pages(script: Script, regions: Sequence[PageRegion]) -> list[ScriptP
 
 
 def extra_pages(script: Script) -> list[ScriptPage]:
-    """Return the first pages on which any answer may continue: extra sheets, and printed extra room."""
+    """Return up to `MAX_EXTRA_PAGES` pages on which a student may have continued any answer.
+
+    These are added sheets, and printed pages that have no answer spaces.
+    """
     pages = [page for page in script.pages if page.printed is None or not page.printed.has_answer_spaces]
     return pages[:MAX_EXTRA_PAGES]
 
 
 class CropView(QWidget):
-    """Regions of a script, one below the other, as wide as fits.
+    """Shows regions of a student's scanned pages, one below the other, scaled to the available width.
 
     Args:
         max_zoom: The most screen pixels for one pixel of the scan.
@@ -103,7 +106,7 @@ class CropView(QWidget):
 
     @property
     def pictures(self) -> list[QImage]:
-        """What is shown. It is empty until every page has loaded, and if one is unavailable."""
+        """The cropped images on display. Empty until every page has loaded, or if one is unavailable."""
         if not all(self._by_page.get(page.id) for page in self._pages):
             return []
         return [picture for page in self._pages for picture in self._by_page[page.id]]
@@ -136,7 +139,10 @@ class CropView(QWidget):
         return sorted(boxes, key=lambda box: (box.top, box.left))
 
     def _cut(self, page: ScriptPage, image: QImage) -> list[QImage]:
-        """A scan that is not straightened is shown whole, because its regions are only approximate."""
+        """Return the parts of a page's image to display.
+
+        A scan that could not be straightened is returned whole, because its regions are only approximate.
+        """
         if page in self._extras:
             return [_turn(page, image)]
         if not page.reading.is_straightened:

@@ -27,7 +27,8 @@ class MarkEditor(QWidget):
     """Points and a comment for one response. Calls `save` when the grader pauses or leaves a field.
 
     Args:
-        earlier: The mark that the question had before its page or its reading changed. It is only offered.
+        earlier: The points and comment that the answer had before its scan, or what was read from it,
+            changed. A button offers to reuse them.
     """
 
     def __init__(
@@ -70,7 +71,7 @@ class MarkEditor(QWidget):
             self._offer(name, earlier)
 
     def show_messages_above(self) -> None:
-        """Keep the fields in place where the editor is at the bottom of a page."""
+        """Show messages above the fields, so that the fields stay in place at the bottom of a page."""
         self._column.setDirection(QBoxLayout.Direction.BottomToTop)
 
     def _offer(self, name: str, earlier: ResponseMark) -> None:

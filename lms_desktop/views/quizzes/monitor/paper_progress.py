@@ -1,4 +1,4 @@
-"""What is left to do in a quiz on paper, with the ways to do it."""
+"""Shows how much of a quiz on paper is left to check and grade, with buttons that lead to that work."""
 
 from PySide6.QtWidgets import QWidget
 
@@ -43,7 +43,7 @@ def describe_unscored(results: QuizResults) -> str:
 
 
 class ScriptQueueButtons(QWidget):
-    """Opens the unclear marks and the written answers.
+    """Buttons that open the pages for checking unclear bubbles and for grading handwritten answers.
 
     Attributes:
         unfinished: The buttons whose queues have work left, in the order in which it is done.

@@ -51,7 +51,7 @@ MAX_TYPED_ANSWERS = 5
 
 @dataclass(frozen=True, slots=True)
 class AnalysedQuestion:
-    """A question by its index in the answer key."""
+    """A quiz question with its statistics. `index` is its position in the answer key."""
 
     index: int
     item: QuizItem
@@ -265,7 +265,7 @@ class ItemAnalysisTab(QWidget):
 
 
 def _is_written(scored: ScoredResponse) -> bool:
-    """Return whether only its points can be charted: it is an essay, an upload or handwriting."""
+    """Return whether an answer is an essay, an upload or handwriting, so that only points can be charted."""
     if scored.origin is not None:
         return AnswerState.HANDWRITTEN in scored.origin.states
     return scored.is_manual and not scored.review_reason

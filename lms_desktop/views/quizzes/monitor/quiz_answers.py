@@ -63,18 +63,18 @@ class BackgroundScoring:
         self._retry.timeout.connect(self.request)
 
     def request(self) -> None:
-        """Score now, or after the pass that is running."""
+        """Start scoring the attempts or, if that is already running, score them again afterwards."""
         self._is_due = True
         if not self._page.tasks.is_running("score"):
             self._page.tasks.start(self._run(), key="score")
 
     async def finish(self) -> None:
-        """See `QuizScorer.finish`."""
+        """Bring the draft grades up to date with `QuizScorer.finish`, while showing progress."""
         with self._showing_progress() as on_progress:
             await self.scorer.finish(on_progress)
 
     async def add_warnings(self, release: Dialog) -> None:
-        """Add what is easily overlooked in a quiz to the release dialog."""
+        """Add warnings to the release dialog, for example about ungraded answers or late attempts."""
         results = await self.scorer.load()
         if results.quiz.is_on_paper:
             progress = await asyncio.to_thread(count_progress, results)
@@ -216,7 +216,10 @@ class QuizAnswersPane(AnswersPane):
         self.setLayout(vbox(tools, ScrollPage(self.cards, None, padding=0), self._notice, stretch=1))
 
     async def show_submission(self, submission: SubmissionRow | None, *, is_current: bool) -> None:
-        """Show a submission or, in place of the student's current one, the attempt that counts."""
+        """Show the answers of a submitted attempt.
+
+        If the submission `is_current`, show the attempt that counts for the grade, which may be another one.
+        """
         self._clear()
         self._choices = []
         self._versions.clear()
@@ -347,7 +350,7 @@ def _describe_arrival(history: AttemptHistory, version: AttemptVersion, zone: st
 
 
 def describe_scoring(attempt: ScoredAttempt) -> list[str]:
-    """Return what a grader should know about saved scores that were kept."""
+    """Return notes for the grader if an attempt keeps a saved score that rescoring would change."""
     notes = []
     if attempt.kept_total is not None:
         text = _("The points below would give a different total. This attempt keeps its saved total.")

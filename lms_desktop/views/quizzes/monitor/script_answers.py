@@ -24,7 +24,7 @@ from lms_desktop.views.widgets.common import Banner, Card, ElidedLabel, ScrollPa
 
 
 class ScriptAnswersPane(AnswersPane):
-    """Here staff settle a request about a misread, by correcting the reading."""
+    """Shows one student's scanned answers on the grading page. Staff can correct misread bubbles here."""
 
     def __init__(self, page: Page, assignment: int, former: tuple[int, ...] = ()) -> None:
         super().__init__(page, assignment, former)
@@ -104,7 +104,7 @@ def _describe_absence(results: QuizResults, row: GradingRow) -> str:
 
 
 def _describe_score(scored: ScoredResponse) -> str:
-    """The points of an answer that only a grader can score are in its editor."""
+    """Describe an answer's automatic score. Returns "" if it is graded by hand, as its editor shows that."""
     if scored.result.is_withdrawn:
         return _("This question was withdrawn. Everyone gets its full points.")
     if scored.is_manual:

@@ -1,4 +1,4 @@
-"""The live monitor: who is where, and what staff can do about it."""
+"""The live monitor of a quiz: each student's progress, and actions such as adding time."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -71,7 +71,7 @@ class MonitorRow:
 
     @property
     def status(self) -> tuple[str, str]:
-        """A label and its colour tone."""
+        """The (text, tone) of the student's status label, such as "Not started" or "Submitted"."""
         live = self.live
         submission = self.grading.current_version
         if live is None and not self.grading.is_assigned:
@@ -197,7 +197,7 @@ class StudentMonitor(QWidget):
             self._add,
             self._set_extra,
             self._reopen,
-            self._end,  # In an ordinary quiz these two come and go, so they are last.
+            self._end,  # In an ordinary quiz these two buttons come and go, so they are last.
             self._collect,
             align_left=True,
         )
@@ -218,7 +218,10 @@ class StudentMonitor(QWidget):
         await self.poll()
 
     async def poll(self) -> None:
-        """Read the latest heartbeats, and collect overdue attempts unless time could still be given back."""
+        """Update each student's live status, and submit overdue attempts on their behalf.
+
+        An attempt that has lost time is left open, because staff may still give that time back.
+        """
         session = self._page.session
         tasks = self._page.tasks
         attempts = {
@@ -358,7 +361,10 @@ class StudentMonitor(QWidget):
         dialog.open()
 
     async def _confirm_submission(self, dialog: StudentActionDialog) -> None:
-        """Preview the totals of those whose open attempts may count as missing until they are submitted."""
+        """Preview how course totals change when staff submit attempts that are past the due date.
+
+        Until it is submitted, such an attempt may count as missing work.
+        """
         quiz = self._results.quiz
         overdue = {
             row.grading.student

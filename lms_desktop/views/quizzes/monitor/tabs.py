@@ -33,9 +33,10 @@ CHART_HEIGHT = 110  # pixels, which leaves most of the tab to the questions
 
 
 class QuizResultTabs:
-    """The widgets of a published quiz. While they exist, attempts are collected when overdue, and scored.
+    """Builds and updates the staff's monitor and result tabs for a published quiz.
 
-    A quiz on paper has no `students` to monitor, and shows what is left to check and grade instead.
+    While the tabs are open, overdue attempts are submitted for their students, and attempts are scored. A
+    quiz on paper has no `students` monitor, and shows what is left to check and grade instead.
     """
 
     def __init__(self, page: Page, assignment: int, *, is_on_paper: bool) -> None:
@@ -187,7 +188,10 @@ class QuizResultTabs:
 
 
 def _totals(results: QuizResults) -> dict[int, int | None]:
-    """Return each student's points, with any adjustment. Nobody grades the essays of a practice quiz."""
+    """Return each student's points by ID, including any adjustment by a grader.
+
+    For a practice quiz only the scored answers are added up, because nobody grades its essays.
+    """
     counted = results.all_counted()
     if results.quiz.settings.practice:
         return {student: attempt.graded_total for student, attempt in counted.items()}

@@ -18,7 +18,10 @@ _Marked = tuple[int, ...] | None
 
 
 class UnclearMarksPage(CropQueuePage[_Marked]):
-    """Shows neither the correct answer nor the reader's guess, so that neither sways the decision."""
+    """Asks staff which bubbles a student filled in, wherever the scan could not be read with confidence.
+
+    It shows neither the correct answer nor the software's guess, so that neither sways the decision.
+    """
 
     shortcut_help = (
         (N_("A to Z, 1 to 9"), N_("Choose the marked letter")),
@@ -46,7 +49,7 @@ class UnclearMarksPage(CropQueuePage[_Marked]):
         self._grade.setVisible(any(question.awaits_points for question in questions))
 
     def list_crops(self, questions: Sequence[ScriptQuestion]) -> list[QueuedCrop[_Marked]]:
-        """Marks that were decided during this visit stay, so that the user can go back to them."""
+        """Return the unclear answers, and those decided since the page opened, so the user can go back."""
         listed = {crop.key for crop in self.crops}
         crops = []
         for question in questions:

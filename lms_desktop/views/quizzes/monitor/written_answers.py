@@ -36,7 +36,10 @@ TITLE_CHARACTERS: Final = 40
 
 
 class WrittenAnswersPage(CropQueuePage[ResponseMark]):
-    """Also lists the questions on missing pages, which only a grader can give points."""
+    """The page for grading a class's handwritten answers, one question at a time.
+
+    It also lists questions whose page is missing from the scans, because only a grader can score those.
+    """
 
     shortcut_help = (
         (N_("Enter"), N_("Save and go to the next answer to grade")),
@@ -114,7 +117,7 @@ class WrittenAnswersPage(CropQueuePage[ResponseMark]):
                 count,
             )
             self._notes.addWidget(Banner(text.format(n=count), "warning"))
-        # The reading does not say whether anyone wrote there.
+        # The scan reader does not detect whether anyone wrote on those pages.
         if any(page.printed and not page.printed.has_answer_spaces for page in question.script.pages):
             text = _(
                 "This script has a page without answer spaces, such as “Extra room”. "

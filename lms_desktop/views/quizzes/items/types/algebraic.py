@@ -45,7 +45,10 @@ class AlgebraicWidget(ShortAnswerWidget):
 
 
 class _DomainsInput(QWidget):
-    """A drop-down for each variable. A choice is remembered while its variable is being retyped."""
+    """Chooses the domain of each variable in an algebraic answer, with one drop-down per variable.
+
+    A choice is remembered while the author retypes its variable.
+    """
 
     changed = Signal()
 

@@ -80,7 +80,10 @@ class _TextWithBlanks(ItemText):
                 field.move(self.pos() + QPoint(left + GAP_PX, line.center().y() - field.height() // 2))
 
     def _offset_of_image(self, start: QTextCursor) -> int:
-        """Return the pixels from a cursor to the left edge of the next image. Mixed directions part them."""
+        """Return the distance in pixels from a text cursor to the left edge of the image that follows it.
+
+        The distance is 0 unless the line involves right-to-left text.
+        """
         block = start.block()
         position = start.positionInBlock()
         line = block.layout().lineForTextPosition(position)

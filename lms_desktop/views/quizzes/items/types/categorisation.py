@@ -42,7 +42,7 @@ class CategorisationEditor(BodyEditor):
         super().on_edit()
 
     def lock_prompt(self) -> None:
-        """The categories stay, in their order, wherever the items go."""
+        """Lock the items' text, and keep the original categories in order even if items are reassigned."""
         self._rows.lock_prompt()
         self._kept_categories = self.original.categories
 

@@ -85,7 +85,10 @@ class ChoiceWidget(AnswerWidget):
 
 
 class OptionRows(RowsEditor):
-    """Credits follow the "Correct" boxes until the author sets one by hand."""
+    """Edits the options of a choice question.
+
+    Each option's share of the points is derived from the "Correct" boxes, until the author sets one by hand.
+    """
 
     def __init__(self, prefix: str, default_credits: Callable[[list[bool]], list[int]]) -> None:
         columns = (EditorColumn("text", _("Option"), in_prompt=True), *credit_columns())

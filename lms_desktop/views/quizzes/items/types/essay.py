@@ -1,4 +1,4 @@
-"""Essays."""
+"""The widgets for essay questions."""
 
 from PySide6.QtCore import QSize, QTimer
 from PySide6.QtWidgets import QSizePolicy

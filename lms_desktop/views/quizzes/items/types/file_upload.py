@@ -1,4 +1,4 @@
-"""File uploads."""
+"""The widgets for questions that students answer by uploading files."""
 
 from collections.abc import Sequence
 from functools import partial

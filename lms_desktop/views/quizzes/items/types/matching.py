@@ -36,7 +36,7 @@ class MatchingEditor(BodyEditor):
         self.bind_flag("all_or_nothing", _("No partial credit"))
 
     def lock_prompt(self) -> None:
-        """An answer that no prompt uses any more stays among the options."""
+        """Lock what students see. Their options stay the same, even if the new key leaves one unused."""
         super().lock_prompt()
         self._kept_answers = self.value().fields()[0].options
         self._hint.setText(_("Use only the answers that students can choose from."))

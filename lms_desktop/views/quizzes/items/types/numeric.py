@@ -38,7 +38,7 @@ _PERCENT_TITLES = {
 
 
 def reading_label(owner: AnswerWidget, index: int, caption: str = "") -> QLabel:
-    """Create a label that follows the owner's number or expression at `index`."""
+    """Create a label that shows, as the student types, how the input `owner.inputs[index]` is interpreted."""
     reading = label("", "muted", wrap=True)
     edit = owner.inputs[index]
     reading.setObjectName(f"{edit.objectName()}.reading")
@@ -66,7 +66,7 @@ class NumericWidget(ShortAnswerWidget):
 
 
 class _AnswerRows(RowsEditor):
-    """The tolerance column holds `NumericAnswer.tolerance_text`."""
+    """Edits the accepted numeric answers. Each tolerance is edited as its `NumericAnswer.tolerance_text`."""
 
     def __init__(self, prefix: str, tolerance_title: str, locale: Locale) -> None:
         number = partial(NumberKeyInput, locale=locale)
@@ -97,7 +97,7 @@ class _UnitRows(RowsEditor):
         super().__init__(prefix, columns, NumericUnit(""), _("Add unit"))
 
     def value(self) -> tuple[NumericUnit, ...]:
-        """Never empty, so that a unit without spellings fails validation."""
+        """Return one unit for each spelling. Blank input gives a nameless unit, which fails validation."""
         units = []
         for row in super().value():
             names = [
@@ -170,7 +170,11 @@ class NumericEditor(BodyEditor):
         return field
 
     def lock_prompt(self) -> None:
-        """A correction can accept more spellings, but cannot ask students for something new."""
+        """Restrict the editor to corrections of a published answer key.
+
+        Staff can accept more spellings of a unit, but cannot change the significant figures or start to
+        require a unit.
+        """
         self._figures.setEnabled(False)
         if self._unit.value() != "required":
             self._unit.removeItem(self._unit.findData("required"))

@@ -1,4 +1,4 @@
-"""Short answer."""
+"""The widgets for short-answer questions."""
 
 from lms_desktop.assessment.types.base import FULL_CREDIT, WeightedAnswer
 from lms_desktop.assessment.types.short_answer import ShortAnswer
