@@ -5,14 +5,14 @@ from typing import NamedTuple
 
 
 class ImportStatus(StrEnum):
-    """In the order in which a preview lists them."""
+    """What an import will do with one entry. A preview lists the statuses in this order."""
 
     SKIPPED = "skipped"
     CHANGED = "changed"
-    """Imported, but not exactly as it is in the file, or over something that is here already."""
+    """The entry is imported with changes, or replaces something that already exists."""
     READY = "ready"
     UNCHANGED = "unchanged"
-    """It is here already, so there is nothing to do."""
+    """The entry already exists, so there is nothing to do."""
 
 
 class ImportRow(NamedTuple):

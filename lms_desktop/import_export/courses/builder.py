@@ -64,7 +64,11 @@ def require_item_limit(count: int) -> None:
 
 
 def derive_plan_id(identity: str, title: str, key: str, part: int = 0) -> int:
-    """Hash a `SourceCourse`'s identity and title with a `SourceItem`'s key."""
+    """Return an imported item's permanent ID in the course plan, which is the same in every import.
+
+    The ID is a hash of the source course's `identity` and `title` and the item's `key`. `part` numbers the
+    pieces of an item that had to be split.
+    """
     digest = blake2b(encode((identity, clean_text(title), key, part)), digest_size=8).digest()
     return (int.from_bytes(digest) >> 2) + 1
 
@@ -317,7 +321,10 @@ def _with_section(key: str, title: str, entries: list[SourceItem]) -> list[Sourc
 
 
 def _promote_heading(label: SourceItem) -> None:
-    """Make a label's first line its title, since Moodle names a label after the start of its text."""
+    """Use the first paragraph of a Moodle label as its title, if it is short and plain.
+
+    Moodle's own name for a label is just the start of its text.
+    """
     first, _separator, rest = label.text.partition("\n\n")
     html = re.sub(r"</?(p|h[1-6]|strong|em|b|i|u)>", "", content_to_html(first)).strip()
     if html and "<" not in html and len(html) <= limits.MAX_TITLE_LENGTH:

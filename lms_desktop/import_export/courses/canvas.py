@@ -49,7 +49,10 @@ _RESTRICTIONS = (
 
 
 def read_visibility(entry: SourceItem, settings: Element) -> None:
-    """Read the settings of a module, a module item, a page, a topic, an assignment or a quiz."""
+    """Make `entry` a draft if Canvas's settings hide it from students or restrict access to it.
+
+    `settings` may belong to a module, a module item, a page, a discussion, an assignment or a quiz.
+    """
     if (
         child_text(settings, "workflow_state", "active") not in ("active", "published")
         or child_text(settings, "available") == "false"
@@ -61,7 +64,7 @@ def read_visibility(entry: SourceItem, settings: Element) -> None:
 
 
 def hides_pages(settings: Element) -> bool:
-    """Return whether the course's navigation hides the list of pages, or is unreadable."""
+    """Return whether the Canvas course hides its Pages tab, or True if that setting is unreadable."""
     try:
         tabs = json.loads(child_text(settings, "tab_configuration") or "[]")
         return any(str(tab["id"]) == str(_PAGES_TAB) and tab.get("hidden") for tab in tabs)
@@ -70,7 +73,7 @@ def hides_pages(settings: Element) -> bool:
 
 
 def _date(settings: Element, tag: str) -> int:
-    """Return ms UTC, or 0. Canvas writes UTC without a suffix."""
+    """Return the date in the child `tag` as Unix ms, or 0 if it is absent. A date without a zone is UTC."""
     if not (text := child_text(settings, tag)):
         return 0
     time = datetime.fromisoformat(text.removesuffix(" UTC"))
@@ -80,7 +83,12 @@ def _date(settings: Element, tag: str) -> int:
 def _read_coursework(
     entry: SourceItem, settings: Element, dropped: dict[str, object], topic: Element = EMPTY
 ) -> None:
-    """The dates of a discussion's `topic` apply if its assignment has none."""
+    """Read the visibility, availability dates and grade category of an assignment or quiz into `entry`.
+
+    Args:
+        dropped: Unsupported settings, by display name. Those with a true value are reported as left out.
+        topic: A discussion's own settings. Its dates apply if its assignment has none.
+    """
     read_visibility(entry, settings)
     opens = _date(settings, "unlock_at") or _date(topic, "delayed_post_at")
     entry.set_dates(opens, _date(settings, "lock_at") or _date(topic, "lock_at"))
@@ -148,7 +156,7 @@ def _points(settings: Element) -> int:
 def _read_grading(
     entry: SourceItem, settings: Element, rubrics: Element, dropped: dict[str, object], topic: Element = EMPTY
 ) -> None:
-    """Read what assignments and discussions share."""
+    """Read the settings that assignments and discussions share, including the rubric, into `entry`."""
     key = child_text(settings, "rubric_identifierref")
     criteria = rubrics.xpath("rubric[@identifier = $key]/criteria/criterion", key=key)
     dropped = {

@@ -139,7 +139,10 @@ class _CartridgeReader:
         return root
 
     def _find(self, url: str, *folders: str) -> str:
-        """Return the member that a URL names. Exporters disagree on percent-encoding and case."""
+        """Return the path of the package's file that a URL names, relative to one of `folders`.
+
+        Several spellings are tried, because exporters disagree on percent-encoding and case.
+        """
         names = [
             name
             for folder in folders
@@ -158,7 +161,11 @@ class _CartridgeReader:
         return list(dict.fromkeys(self._find(url, resource.get(_XML_BASE, "")) for url in urls))
 
     def _may_hold_questions(self, name: str) -> bool:
-        """Leave out data files, which can be large and which the question reader would load."""
+        """Return whether to pass a file to the question reader.
+
+        Uploaded .xml and .dat files are passed only if they look like questions. They can be large, and the
+        reader would load them whole.
+        """
         is_data = name in self._files and name.lower().endswith((".xml", ".dat"))
         return not is_data or bool(re.search(QUESTION_XML, self._package.read(name, 4_000)))
 
@@ -186,7 +193,11 @@ class _CartridgeReader:
             self._files[member] = SourceFile(basename(member), member, dirname(member), is_hidden, is_locked)
 
     def _list_files(self) -> list[tuple[str, Element]]:
-        """Return the uploaded files, then each resource's files with that resource."""
+        """Return (path, manifest resource) pairs for all content files.
+
+        The files in web_resources/ come first, paired with `EMPTY`. They appear again for each resource that
+        lists them.
+        """
         listed = [(name, EMPTY) for name in self._folded.values() if name.startswith("web_resources/")]
         for resource in self._resources.values():
             if resource.find("variant") is None:
@@ -260,7 +271,7 @@ class _CartridgeReader:
             self._read_item(nested, entry)
 
     def _is_tool_setting(self, resource: Element) -> bool:
-        """Canvas exports its LTI tools and launch records as resources, even if no item uses them."""
+        """Return whether a resource is an LTI tool, which Canvas exports even if no item uses it."""
         return self._is_canvas and str(resource.get("type")).startswith("imsbasiclti")
 
     def _read_unlisted(self, hides_pages: bool) -> None:
@@ -290,7 +301,7 @@ class _CartridgeReader:
                 self._course.unlisted.append(entry)
 
     def _place(self, entry: SourceItem, key: str) -> None:
-        """Fill an entry from a resource. If that is already listed, link to it instead."""
+        """Fill `entry` from the resource `key`. If another entry has that resource, link to that entry."""
         preferred = child(self._resources.get(key, EMPTY), "variant").get("identifierref")
         key = preferred if preferred in self._resources else self._aliases.get(key, key)
         if (first := self._placed.get(key)) is not None:
@@ -381,7 +392,7 @@ class _CartridgeReader:
         return root
 
     def _add_assignment_aliases(self, entry: SourceItem, root: Element) -> None:
-        """Canvas also links to a graded quiz or topic by the ID of its assignment."""
+        """Register the assignment ID of a graded quiz or discussion, which Canvas also uses in links."""
         self._aliases.update(dict.fromkeys(root.xpath("assignment/@identifier"), entry.key))
 
     def _read_html(self, entry: SourceItem, name: str) -> None:
@@ -457,7 +468,10 @@ class _CartridgeReader:
 
 
 def _fold(name: str) -> str:
-    """Ignore what changes when an export is unpacked on Windows and packed again."""
+    """Normalise a file name for comparison, ignoring case and the characters that Windows forbids.
+
+    Both can change when an export is unpacked on Windows and packed again.
+    """
     return re.sub(r'[|<>:"?*]', "_", name.casefold())
 
 

@@ -54,7 +54,7 @@ class CartridgeWriter:
     Those paths must be below `WEB_RESOURCES`, and unchanged by `plain_path`.
 
     Attributes:
-        report: What other systems get of each item, and the questions that differ in Moodle XML.
+        report: How completely other systems can import each item, and which questions changed in Moodle XML.
     """
 
     def __init__(self, model: CourseModel) -> None:
@@ -244,7 +244,10 @@ class CartridgeWriter:
 
 
 def plain_path(path: str) -> str:
-    """Replace the characters that an IRI must percent-encode or reserves. Some readers do not decode them."""
+    """Replace the characters of a path that a URL would have to percent-encode with underscores.
+
+    Some cartridge readers do not decode percent-encoding.
+    """
     return re.sub(r"[^A-Za-z0-9./\u00a1-\U0010ffff-]", "_", path)
 
 
@@ -258,14 +261,20 @@ def _url(path: str | None) -> str:
 
 
 def _main_path(item: CourseItem) -> str:
-    """Return the file that links to an item lead to, or "" since a cartridge can link only to web content."""
+    """Return the path of the file that a link to this item should point to.
+
+    It is "" for items such as assignments and quizzes, because a cartridge can link only to web content.
+    """
     if item.kind in (Kind.ASSIGNMENT, Kind.QUIZ, Kind.DISCUSSION, Kind.ANNOUNCEMENT):
         return ""
     return f"items/{item.plan_id}.html" if item.text else next((file.path for file in item.files), "")
 
 
 def _submission_settings(assignment: Assignment) -> Element:
-    """Common Cartridge cannot say “on paper” or “nothing to submit”, so those use Canvas's extension."""
+    """Return the XML element that says how students hand in an assignment.
+
+    Common Cartridge cannot express “on paper” or “nothing to submit”, so those use Canvas's extension.
+    """
     make = _ASSIGNMENT
     if assignment.expects_work:
         is_typed = assignment.submission_type is SubmissionType.TEXT

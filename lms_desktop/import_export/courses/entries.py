@@ -57,8 +57,9 @@ class SourceFile(NamedTuple):
     """A file that an export lists.
 
     Attributes:
-        member: Its name in the package, from which it may be missing.
-        area: Tells apart the copies that different items own.
+        member: The file's path in the package. An incomplete package may lack it.
+        area: The Moodle file area or the folder that has the file. It distinguishes copies that different
+            items own.
         is_hidden: Students could not browse to it.
         is_locked: They could not open it from a link or see it in a page either.
     """
@@ -84,7 +85,9 @@ class SourceCriterion(NamedTuple):
 
 @dataclass(eq=False, slots=True)
 class SourceItem:
-    """An item as the source has it. See `CourseItem` for the fields that both have.
+    """An entry: one page, file, assignment or other item as a reader found it, before conversion.
+
+    See `CourseItem` for the fields that both classes have.
 
     Attributes:
         key: Identifies it in every export of its course.
@@ -124,14 +127,14 @@ class SourceItem:
         self.keep_as_draft(_("Draft: access to it was restricted, and restrictions are not imported."))
 
     def distrust(self) -> None:
-        """Keep it from students because the file that says whether it was hidden is unreadable."""
+        """Make the item a draft, because the export is too damaged to tell whether it was hidden."""
         self.keep_as_draft(_("Draft: the export is damaged, so it may have been hidden."))
 
     def keep_as_draft(self, reason: str) -> None:
         self.draft_reason = self.draft_reason or reason
 
     def inherit(self, parent: "SourceItem") -> None:
-        """Be at most as visible as `parent`."""
+        """Hide the item, or make it a draft, if its `parent` is hidden or a draft."""
         self.published &= parent.published
         self.keep_as_draft(parent.draft_reason)
 
@@ -143,7 +146,7 @@ class SourceItem:
         self.skip(_("This type of activity ({type}) is not supported.").format(type=activity))
 
     def note_dropped(self, settings: dict[str, object]) -> None:
-        """Report the names of the settings whose value is true."""
+        """Add a note that lists unsupported settings. `settings` maps each name to whether it was used."""
         self.notes += dropped_settings(settings)
 
     def set_assignment(
@@ -156,7 +159,13 @@ class SourceItem:
         suffixes: Sequence[str] = (),
         max_bytes: int = 0,
     ) -> None:
-        """Make it an assignment. `due` is in ms UTC or 0, and `suffixes` are the accepted file types."""
+        """Turn this item into an assignment.
+
+        Args:
+            points: In hundredths. 0 means ungraded.
+            due: In Unix ms, or 0 for no due date.
+            suffixes: The accepted file extensions, without dots.
+        """
         grading = GradingType.POINTS if points else GradingType.UNGRADED
         patterns = tuple(f"*.{suffix}" for suffix in suffixes)
         is_limited = submission_type is SubmissionType.FILES and 0 < len(patterns) <= MAX_FILE_PATTERNS
@@ -176,7 +185,7 @@ class SourceItem:
         )
 
     def set_topic(self, points: int, due: int, *, is_post_first: bool, is_pass_fail: bool = False) -> None:
-        """Make it a discussion. With `is_post_first`, students had to post before they could read."""
+        """Turn this item into a discussion. With `is_post_first`, students had to post before reading."""
         self.set_assignment(points, due, submission_type=SubmissionType.DISCUSSION, is_pass_fail=is_pass_fail)
         assert self.assignment is not None
         mode = TopicMode.HIDDEN_UNTIL_REVEALED if is_post_first else TopicMode.OPEN
@@ -233,15 +242,16 @@ class SourceItem:
 
 @dataclass(slots=True)
 class SourceCourse:
-    """A reader's result.
+    """A whole course as a format's reader found it, which `builder` converts to a `CourseModel`.
 
     Attributes:
-        identity: With the title, tells it from other courses whose entries have the same keys.
+        identity: The source's identifier for the course. With the title, it distinguishes courses whose
+            entries have the same keys.
         unlisted: Entries that are in no section.
         omitted: Entries that were not chosen. Links to them work once they are imported too.
-        files: Those that no entry attaches or embeds become items of their own.
-        scheme: Without categories and rules.
-        categories: By `SourceItem.category`.
+        files: The course's files. Each one that no entry attaches or embeds becomes an item of its own.
+        scheme: The grading scheme, without categories and rules, which the builder adds.
+        categories: The grade categories, by the key in `SourceItem.category`.
         max_page_bytes: Longer pages are divided.
     """
 
@@ -263,7 +273,10 @@ class SourceCourse:
 
 
 def dropped_settings(settings: dict[str, object]) -> list[str]:
-    """Return a note that names the settings whose value is true, if there are any."""
+    """Return a "Settings left out" note in a list, or an empty list if nothing was left out.
+
+    `settings` maps the name of each unsupported setting to whether the source used it.
+    """
     names = ", ".join(name for name, value in settings.items() if value)
     return [_("Settings left out: {names}.").format(names=names)] if names else []
 

@@ -1,4 +1,4 @@
-"""Reads a folder of files. Its subfolders become sections, and theirs become subheadings."""
+"""Imports a folder of files as a course. Subfolders become sections, and deeper folders subheadings."""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -37,10 +37,13 @@ _SEARCHED_BYTES: Final = 4 << 20
 
 
 class FolderReader:
-    """The `SelectiveReader` of a folder. Nothing in it says who may see a file, so the user has to."""
+    """Builds a course from a folder, publishing only the files that the user selects.
+
+    A folder does not say which files students may see, so all others become drafts.
+    """
 
     def __init__(self, package: Package) -> None:
-        """Raises `CourseFileError` if there are too many files."""
+        """List the folder's files. Raises `CourseFileError` if there are too many."""
         self._package = package
         self._course = SourceCourse(package.title, "folder")
         entries = _read_entries(package, self._course)
@@ -161,7 +164,7 @@ def _read_file(package: Package, entry: SourceItem, subtitles: list[str]) -> Non
 
 
 def _source_file(member: str) -> SourceFile:
-    """It counts as hidden, so that a link from a selected page cannot publish it."""
+    """Return a `SourceFile` that is marked hidden, so that a link from a selected page cannot publish it."""
     return SourceFile(basename(member), member, is_hidden=True)
 
 

@@ -35,7 +35,7 @@ class KnownFormat:
     marker: str = field(default="", compare=False)
 
     def refusal(self) -> CourseFileError:
-        """Say why it is not imported, on its own or as part of a folder."""
+        """Return the error that explains why a package of this format is not imported, and what to do."""
         if not self.advice:
             return CourseFileError(_("It is a book or a course export. Import it separately."))
         message = _("This format ({name}) cannot be imported as a course.").format(name=self.name)
@@ -92,7 +92,11 @@ _SIGNATURES: Final = (
 
 
 def find_formats(paths: Mapping[str, Path]) -> dict[str, KnownFormat]:
-    """Return the outermost packages among files, by their folder: "" or a path that ends with a slash."""
+    """Find the packages of known formats among `paths`, ignoring any that are nested in another.
+
+    Returns:
+        Each package's format by its folder, which is "" for the root or a path that ends with a slash.
+    """
     formats: dict[str, KnownFormat] = {}
     for folder, known in sorted(_match_markers(paths), key=lambda match: len(match[0])):
         if not folder.startswith(tuple(formats)):

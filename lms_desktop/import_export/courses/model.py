@@ -33,7 +33,7 @@ class CourseFileError(UserFacingError):
 
 @values_since(DISCUSSION=2)
 class Kind(StrEnum):
-    """What an item becomes. `OTHER` has no equivalent and is always skipped."""
+    """The type of course item that an imported item becomes. `OTHER` is unsupported and always skipped."""
 
     SECTION = "section"
     LABEL = "label"
@@ -70,16 +70,17 @@ class ItemFile(Struct, frozen=True, omit_defaults=True):
 
 
 class CourseItem(Struct, frozen=True, omit_defaults=True):
-    """One row of a course's plan, or an announcement.
+    """One imported or exported item of a course, such as a section, page, quiz or announcement.
 
     Attributes:
-        plan_id: Derived from the source's identifiers, so every import of a course gives the same one.
+        plan_id: The item's permanent ID in the course. It is derived from the source's identifiers, so every
+            import gives the same ID.
         text: Markdown. Its images are in `CourseModel.images`.
         published: Whether students could see it in the source.
         draft_reason: Why it arrives as a draft, or "" if it is published.
         notes: Why it is skipped, or how it differs from the original.
         assignment: The settings of an assignment or a discussion. The title, text and files are the item's.
-        quiz: Likewise. Question IDs are indexes into `CourseModel.questions`.
+        quiz: The settings of a quiz. Its question IDs are indexes into `CourseModel.questions`.
         solves: The plan ID of the assignment whose solutions it holds.
     """
 
@@ -112,7 +113,7 @@ class CourseItem(Struct, frozen=True, omit_defaults=True):
 
     @property
     def report_row(self) -> ImportRow:
-        """Its title and kind, with what becomes of it."""
+        """The item's line in the import preview: its title, kind, status and notes."""
         status = _status(self.is_skipped, self.notes)
         reasons = (self.draft_reason,) if self.draft_reason and not self.is_skipped else ()
         return ImportRow((self.title, _(_KIND_LABELS[self.kind])), status, self.notes + reasons)
@@ -137,7 +138,7 @@ class CourseQuestion(Struct, frozen=True, omit_defaults=True):
 
 
 class CourseModel(Struct, frozen=True, omit_defaults=True):
-    """A course without its people.
+    """The content of a course for import or export: items, questions and grading scheme, but no people.
 
     Attributes:
         items: In order. A section extends to the next one.
@@ -162,7 +163,7 @@ class CourseModel(Struct, frozen=True, omit_defaults=True):
 
     @property
     def paths(self) -> set[str]:
-        """Of all attachments and images."""
+        """The paths of all attachments and images."""
         return {*self.images.values(), *(file.path for item in self.items for file in item.files)}
 
 
@@ -175,7 +176,7 @@ class ChoiceKind(StrEnum):
 
 
 class ImportChoice(Struct, frozen=True):
-    """A lesson, a chapter or a file.
+    """A lesson, chapter or file that the user can select during an import.
 
     Attributes:
         group: Its course, book or folder.
@@ -193,14 +194,14 @@ class ImportChoice(Struct, frozen=True):
 
 
 class ImportChoices(Struct, frozen=True, tag=True):
-    """What a source offers, in its own order."""
+    """The lessons, chapters or files that the user can select from, in the source's order."""
 
     kind: ChoiceKind
     options: tuple[ImportChoice, ...]
 
 
 class ReadCourse(Struct, frozen=True, tag=True):
-    """A course, and what only its import needs to know.
+    """The result of reading a source: the course model, and details that are needed only while importing.
 
     Attributes:
         licence: A localised line for each book.
@@ -213,7 +214,10 @@ class ReadCourse(Struct, frozen=True, tag=True):
 
 
 class SelectiveReader(Protocol):
-    """Reads a source that needs a choice. Call `add` with the index of each chosen option, then `build`."""
+    """A reader for sources, such as books, from which the user selects parts.
+
+    Show `choices`, call `add` with the index of each chosen option, and then call `build`.
+    """
 
     choices: ImportChoices
 
@@ -246,7 +250,11 @@ def about(name: str, problem: str) -> str:
 def renumber_questions(
     plan: QuizPlan, ids: Mapping[int, int], source: Mapping[int, QuizItem], target: Mapping[int, QuizItem]
 ) -> QuizPlan:
-    """Move a plan from one bank to another, keeping its points. Questions that `ids` lacks are left out."""
+    """Return a quiz plan whose questions refer to the bank `target` instead of the bank `source`.
+
+    `ids` maps old question IDs to new ones, and questions that it lacks are left out. Each question stays
+    worth the same points.
+    """
     entries: list[FixedQuestion | RandomDraw] = []
     for entry in plan.entries:
         if isinstance(entry, RandomDraw):

@@ -107,7 +107,11 @@ class _MoodleReader:
         return EMPTY
 
     def _directories(self, kind: str) -> dict[str, tuple[str, str]]:
-        """Return (directory, title) by ID. A truncated backup has lost its list, which comes last."""
+        """Return (directory, title) by ID for the backup's "activities" or "sections".
+
+        Directories are also found by name, because the backup's own list is last in the archive and is lost
+        if the archive is truncated.
+        """
         matches = (re.match(rf"{kind}/\w+_\d+(?=/)", name) for name in self._package.paths)
         titles = {match[0]: match[0] for match in matches if match}
         for listed in self._backup.iterfind(f"*/contents/{kind}/*"):
@@ -132,7 +136,10 @@ class _MoodleReader:
         return self._package.read(member) if member in self._package else None
 
     def _share_files(self) -> None:
-        """List the files in texts and the legacy course files. Those of a hidden item are hidden too."""
+        """Add the files of the imported items and the legacy course files to `SourceCourse.files`.
+
+        The files of a hidden item are marked as hidden too.
+        """
         for area, files in self._areas.items():
             owner = self._area_owners.get(area)
             if (owner and not owner.is_skipped) or "/course/legacy/" in area:
@@ -312,7 +319,7 @@ class _MoodleReader:
             self._read_website(entry)
 
     def _read_prompt(self, entry: SourceItem, activity: Element) -> None:
-        """Keep what the teacher wrote in an activity to which students post."""
+        """Import a wiki, choice, glossary or news forum as a page with only the teacher's text."""
         options = "".join(f"<li>{option.text or ''}</li>" for option in activity.iterfind("options/*/text"))
         if options:
             entry.html.append((f"<ul>{options}</ul>", partial(self._resolve, "")))
@@ -373,7 +380,10 @@ class _MoodleReader:
 
 
 def _read_visibility(entry: SourceItem, element: Element) -> None:
-    """Read a section or a course module. Before Moodle 2.7, conditions were elements instead of JSON."""
+    """Make `entry` a draft if its Moodle section or activity was hidden or had access restrictions.
+
+    Restrictions are JSON since Moodle 2.7, and were XML elements before.
+    """
     conditions = child_text(element, "availabilityjson") or child_text(element, "availability") or "{}"
     is_restricted = True
     with reporting_errors(lambda _problem: entry.distrust()):

@@ -61,7 +61,7 @@ class QuestionIndex:
         }
 
     def group(self, slot: Element) -> QuizGroup:
-        """Return a slot's questions. A missing one becomes a draw from nothing."""
+        """Return the question or the random draw in a quiz slot. A missing question gives an empty draw."""
         points = hundredths(slot, "maxmark") or hundredths(slot, "grade")
         key = child_text(slot, "questionid") or child_text(slot, "question")
         if condition := child_text(slot, "question_set_reference/filtercondition"):
@@ -279,7 +279,10 @@ def read_grade_item(entry: SourceItem, item: Element, gradebook: Element) -> Non
 
 
 def read_gradebook(course: SourceCourse, gradebook: Element) -> None:
-    """Read the categories, after the entries. Work in the root category gets an unnamed one."""
+    """Read Moodle's grade categories and grading scheme into `course`, whose entries must be read first.
+
+    Work that is directly in Moodle's root category goes into a category without a name.
+    """
     root = child(gradebook, "grade_categories/*[depth='1']")
     if root is EMPTY:
         return

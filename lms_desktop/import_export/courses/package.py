@@ -27,7 +27,7 @@ from lms_desktop.import_export.courses.model import CourseFileError
 from lms_desktop.school.limits import MAX_UPLOAD_BYTES
 
 MAX_PACKAGE_BYTES: Final = 10_000_000_000
-"""Unpacked."""
+"""The largest total size of an archive's files after unpacking."""
 MAX_PACKAGE_FILES: Final = 100_000
 _DISK_RESERVE: Final = 500_000_000
 _BLOCK: Final = 1 << 20
@@ -50,14 +50,15 @@ class Package:
 
     Attributes:
         rejected: Why a file that the export has is not in `paths`.
-        is_truncated: Files may be missing from both.
+        is_truncated: The archive is damaged or cut off, so it may have had files that are in neither `paths`
+            nor `rejected`.
     """
 
     def __init__(self, source: Path, scratch: Path, max_bytes: int = MAX_PACKAGE_BYTES) -> None:
         """List a folder, or unpack an archive into the empty folder `scratch`.
 
         Raises:
-            CourseFileError: It is neither, or is too large.
+            CourseFileError: `source` is neither a folder nor a readable archive, or is too large.
             OSError: It cannot be read, or `scratch` cannot be written.
         """
         self.title = source.name if source.is_dir() else source.stem
@@ -204,7 +205,7 @@ class Package:
                 self._add(name, _("It is damaged or has a password."))
 
     def _salvage_zip(self, file: IO[bytes]) -> None:
-        """Read entries from their local headers, up to the first damaged one."""
+        """Unpack a ZIP without a central directory from its local headers, up to the first damaged entry."""
         file.seek(0)
         while True:
             magic, flags, method, size, *lengths = _LOCAL_HEADER.unpack(file.read(_LOCAL_HEADER.size))
@@ -220,7 +221,7 @@ class Package:
                 file.seek(file.tell() + file.read(28).index(b"PK\3\4"))
 
     def _remove_wrapper(self, *, is_archive: bool) -> None:
-        """Drop the one folder that holds all of an archive or of an unpacked export."""
+        """Strip the top-level folder from all paths, if it only wraps the export."""
         roots = {name.partition("/")[0] + "/" for name in self.paths}
         if len(roots) != 1:
             return

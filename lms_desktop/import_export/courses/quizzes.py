@@ -1,4 +1,4 @@
-"""Turns a source's quizzes into plans over its distinct questions."""
+"""Builds the `QuizPlan` of each imported quiz, and one question bank in which duplicates are merged."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -24,7 +24,10 @@ from lms_desktop.import_export.questions.conversion import ConvertedItem, conten
 def plan_quizzes(
     entries: Sequence[SourceItem], converted: Sequence[ConvertedItem]
 ) -> tuple[CourseQuestion, ...]:
-    """Complete each entry's quiz from its groups, and return the questions that the plans refer to."""
+    """Set the plan of each quiz among `entries` from its question groups, and return the question bank.
+
+    The plans refer to questions by their index in the result.
+    """
     planner = _QuizPlanner(entries, converted)
     pools: dict[SourceItem, set[int]] = {}
     for entry in entries:
@@ -88,7 +91,7 @@ class _QuizPlanner:
         self._bank = {key: question.item for key, question in enumerate(self.questions) if question.item}
 
     def plan(self, entry: SourceItem) -> set[int]:
-        """Set an entry's plan and return the questions that it can show."""
+        """Set the `QuizPlan` of a quiz entry, and return the bank IDs of all questions that it can show."""
         assert entry.quiz is not None
         settings = _settings_within_limits(entry, entry.quiz.plan.settings)
         entries = tuple(_within_limit(entry, self._entries(entry)))

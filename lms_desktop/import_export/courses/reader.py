@@ -65,7 +65,7 @@ def _open_package(package: Package, notes: list[str]) -> CourseModel | Selective
 
 
 def _within_limits(model: CourseModel) -> CourseModel:
-    """Skip the drafts that no course can hold. Raises `CourseFileError` if the model is empty."""
+    """Mark the drafts beyond a course's limit as skipped. Raises `CourseFileError` if the model is empty."""
     if not (model.items or model.questions):
         raise CourseFileError(
             " ".join([_("There is nothing to import."), *model.notes]), hint=_("Export it again.")
@@ -104,7 +104,7 @@ def _read_own_export(package: Package) -> CourseModel:
 
 
 class CourseReader:
-    """Reads one source. `scratch` is an empty folder for unpacked files."""
+    """Serves the requests for importing one file or folder. `scratch` is an empty folder to unpack into."""
 
     def __init__(self, source: Path, scratch: Path) -> None:
         self._source = source
@@ -124,7 +124,12 @@ class CourseReader:
             return encode(message.format(path=error.filename or self._source, reason=error.strerror or error))
 
     def handle(self, request: ReadRequest) -> ReadResponse:
-        """Take one step. Raises `CourseFileError` if there is nothing to import, or `OSError`."""
+        """Perform one step of an import: open the source, add a chosen part, or build the course.
+
+        Raises:
+            CourseFileError: The source is unusable, or has nothing to import.
+            OSError: A file cannot be read or written.
+        """
         if request.step == "open":
             opened = self._open()
             if isinstance(opened, CourseModel):

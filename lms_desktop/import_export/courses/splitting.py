@@ -1,4 +1,4 @@
-"""Divides texts and lists of files that are too large for one command."""
+"""Splits texts and lists of files that exceed the size limits of one course item."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -15,7 +15,7 @@ _UNBREAKABLE: Final = re.compile(
     rf"|{TEX.pattern}|[^\s<$!\[\\]{{1,1000}}|\\?.",
     re.DOTALL,
 )
-"""A formula, a tag, an image, a link, a word or one character."""
+"""Matches a unit that must not be split: a formula, a tag, an image, a link, a word or one character."""
 _TITLE: Final = re.compile(r"(#{1,6} .*|\*\*[^*\n]+\*\*)\n*")
 """A heading, or a paragraph that is all bold."""
 
@@ -34,7 +34,10 @@ def batched(values: Iterable[T], size: Callable[[T], int], max_size: int, max_co
 
 
 def split_markdown(text: str, max_bytes: int) -> list[str]:
-    """Split before titles, or else between blocks. A long table repeats its header, and code its fence."""
+    """Split Markdown into parts of at most `max_bytes`, before headings or else between blocks.
+
+    If a table or a code block must be split, each part repeats its header row or its fence.
+    """
     if _size(text) <= max_bytes:
         return [text]
     lines = text.split("\n")

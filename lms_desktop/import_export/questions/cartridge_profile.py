@@ -29,7 +29,10 @@ from lms_desktop.import_export.questions.conversion import unsupported
 
 
 class Profile(StrEnum):
-    """A value of `cc_profile`. A choice of two options must be `TRUE_FALSE`, whatever their texts."""
+    """A question type of Common Cartridge, as written in `cc_profile`.
+
+    A single choice between two options must be `TRUE_FALSE`, whatever the options say.
+    """
 
     SINGLE_CHOICE = "cc.multiple_choice.v0p1"
     MULTIPLE_CHOICE = "cc.multiple_response.v0p1"
@@ -139,7 +142,10 @@ def _reduce_short_answer(body: ShortAnswer, lost: list[str]) -> ProfileQuestion:
 
 
 def _reduce_numeric(body: Numeric, lost: list[str]) -> ProfileQuestion:
-    """List each key as the author wrote it and in its shortest form, with the unit."""
+    """Convert a numeric question to a typed answer that is compared as text.
+
+    Each correct number is accepted as the author wrote it and in its shortest form, with its unit.
+    """
     lost.append(_("tolerances and other ways to write a number"))
     suffixes = [f" {unit.name}" for unit in body.units if exact_number(unit.multiplier) == 1]
     if not (body.units and body.unit_penalty):

@@ -26,7 +26,7 @@ _ANSWER: Final = re.compile(r"\s*(=|%-?[\d.,]+%)?(.*?)(?:(?<![\\&])(?<!&amp;)#(.
 
 
 def read_cloze(text: str, texts: TextImporter) -> tuple[str, FillInBlanks]:
-    """Return the unconverted text with blank markers, and the blanks."""
+    """Extract a cloze question's embedded answers. Return its source with blank markers, and the blanks."""
     blanks = []
 
     def extract(match: re.Match[str]) -> str:

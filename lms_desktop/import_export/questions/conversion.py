@@ -45,7 +45,8 @@ class ConvertedItem(NamedTuple):
 def content_key(item: QuizItem) -> bytes:
     """Return a hash that is equal for copies of a question, whatever their names, categories and points.
 
-    Importing a file again after the school was updated gives the same hash, unless it adds hints.
+    Numeric settings are hashed in the form that rules version 1 can store. A question that was imported
+    before a school's update is therefore still recognised afterwards, unless the new import adds hints.
     """
     item = map_numeric(item, lambda body, _blank: body.with_ranges_only())
     return sha256(encode(replace(item, name="", category="", points=0, images=()))).digest()
@@ -65,9 +66,9 @@ def map_numeric(item: QuizItem, change: Callable[[Numeric, int], Numeric]) -> Qu
 
 
 def fit_to_school(item: QuizItem | None, rules_version: int) -> tuple[QuizItem | None, tuple[str, ...]]:
-    """Return a question as a school with this rules version can store it, and notes on what was lost.
+    """Remove the features of a question that a school at an older `rules_version` cannot store.
 
-    The question is None if it cannot be stored at all.
+    Returns the simplified question, or None if it cannot be stored at all, and notes on what was lost.
     """
     if item is None or required_version(item) <= rules_version:
         return item, ()

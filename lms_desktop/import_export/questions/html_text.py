@@ -59,5 +59,5 @@ def text_to_html(text: str, *, guess: bool) -> str:
 
 
 def with_mathjax_delimiters(html: str) -> str:
-    """Mark the TeX in rendered Markdown as other systems expect it."""
+    r"""Replace the math spans of rendered Markdown with the `\(…\)` and `\[…\]` that other systems expect."""
     return MATH_SPAN.sub(lambda match: rf"\({match[2]}\)" if match[1] == "$" else rf"\[{match[2]}\]", html)

@@ -102,7 +102,7 @@ def _category_path(key: str, categories: Mapping[str, Element]) -> str:
 
 
 def _version_rank(question: Element) -> tuple[bool, float]:
-    """Quizzes use the latest version that is not a draft."""
+    """Return a sort key that is highest for the version that quizzes use: the latest that is not a draft."""
     return not question.xpath("../../status = 'draft'"), question.xpath("sum(../../version)")
 
 

@@ -40,7 +40,7 @@ from lms_desktop.import_export.questions.xml_tree import Element, xml_characters
 
 
 class MoodleExport:
-    """Builds one file. `report` lists the questions that differ in it or were left out."""
+    """Builds one Moodle XML file. `report` lists the questions that had to be changed or left out."""
 
     def __init__(self) -> None:
         self._root = etree.Element("quiz")
@@ -88,7 +88,11 @@ def _pattern(body: ShortAnswer, answer: WeightedAnswer) -> str:
 
 
 def _escape_cloze(html: str) -> str:
-    """Moodle decodes entities after splitting, and has no backslash escape for a tilde."""
+    """Escape the characters that are special in a Moodle cloze answer, as HTML entities.
+
+    Entities work because Moodle decodes them after splitting the answers. It has no backslash escape for a
+    tilde.
+    """
     return re.sub(r'[}~]|(?<!&)#|\\(?=[/"]|$)', lambda match: f"&#{ord(match[0])};", html)
 
 
@@ -216,7 +220,11 @@ class _MoodleWriter:
         self._rich(self._question, "graderinfo", self._html(body.grading_notes))
 
     def _note_numeric_settings(self, body: Numeric, blank: int) -> Numeric:
-        """Keep what Moodle cannot express for a later import, and return the rest."""
+        """Return a numeric question reduced to what Moodle supports, and note what was lost.
+
+        The full settings are written to an element that Moodle ignores, so that this app can import them
+        again.
+        """
         simplified = body.with_ranges_only()
         if body.significant_figures:
             self.notes.append(_("Significant figures became a tolerance, and are not counted."))

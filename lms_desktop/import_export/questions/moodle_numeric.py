@@ -13,7 +13,10 @@ _TAG = "numericsettings"
 
 
 def write_numeric_settings(question: Element, body: Numeric, blank: int = 0) -> None:
-    """Add the element to a question. `blank` counts from 1, and is 0 for a numeric question."""
+    """Add a `numericsettings` element with the settings of `body` to a Moodle XML question.
+
+    `blank` is the number of a cloze blank, from 1, or 0 for a numeric question.
+    """
     settings = etree.SubElement(question, _TAG, blank=str(blank))
     settings.set("unitpenalty", str(body.unit_penalty))
     settings.set("figurespenalty", str(body.figures_penalty))
@@ -30,7 +33,10 @@ def write_numeric_settings(question: Element, body: Numeric, blank: int = 0) -> 
 
 
 def read_numeric_settings(question: Element, body: Numeric, blank: int = 0) -> Numeric:
-    """Apply the element to `body`, if there is one. Raises `ValueError` or `TypeError` if it is malformed."""
+    """Return `body` with the settings in the question's `numericsettings` element, if it has one.
+
+    Raises `ValueError` or `TypeError` if the element is malformed.
+    """
     settings = question.find(f"{_TAG}[@blank='{blank}']")
     if settings is None:
         return body

@@ -39,7 +39,7 @@ from lms_desktop.import_export.questions.moodle_numeric import read_numeric_sett
 from lms_desktop.import_export.questions.xml_tree import Element, child_text, inner_html, require_well_formed
 
 _PENALTY_OF_MAXIMUM: Final = "2"
-"""Moodle's `UNITGRADEDOUTOFMAX`."""
+"""The `unitgradingtype` with which Moodle takes the unit penalty from the maximum (`UNITGRADEDOUTOFMAX`)."""
 
 
 def read_moodle_xml(root: Element, find_file: FileFinder) -> Iterator[ConvertedItem]:
@@ -55,12 +55,16 @@ def read_moodle_xml(root: Element, find_file: FileFinder) -> Iterator[ConvertedI
 
 
 def moodle_category(path: str) -> str:
-    """Drop Moodle's context prefix. A doubled slash is part of a name."""
+    """Return a Moodle category path without its prefix, such as "$course$/top/".
+
+    Moodle writes a slash within a name as "//". It becomes a division slash (∕), so that it does not split
+    the path.
+    """
     return re.sub(r"^(\$\w+\$(/|$))?(top(/|$))?", "", path.strip()).replace("//", "\N{DIVISION SLASH}")
 
 
 def moodle_matching(pairs: Sequence[MatchingPair]) -> Matching:
-    """Pairs without a prompt are distractors."""
+    """Build a matching question from Moodle's pairs, in which an answer without a prompt is a distractor."""
     return Matching(
         tuple(pair for pair in pairs if pair.prompt),
         tuple(pair.answer for pair in pairs if pair.answer and not pair.prompt),
@@ -112,7 +116,7 @@ class _MoodleParser:
         return QuizItem(text, body, hundredths, name, "", general, correct, incorrect, hints=hints)
 
     def _hints(self, body: AnyBody) -> tuple[PracticeHint, ...]:
-        """A hint without text only holds settings of Moodle's interactive mode."""
+        """Read the question's hints. Empty ones are skipped: they only hold Moodle's own settings."""
         hints = [hint for hint in self._question.findall("hint") if _source(hint)]
         if hints and not isinstance(body, MARKED_TYPES):
             self._texts.notes.append(_("Hints were left out, because this type is not marked automatically."))
@@ -207,7 +211,7 @@ class _MoodleParser:
         return re.sub(r"\[\[([1-9]\d*)\]\]", extract, source), FillInBlanks(tuple(blanks))
 
     def _answers(self, read: Callable[[Element], str]) -> tuple[WeightedAnswer, ...]:
-        """Like Moodle, ignore the empty answers that unused rows of a form leave behind."""
+        """Read the question's answers. Like Moodle, skip the empty ones left by unused rows of its form."""
         answers = (
             WeightedAnswer(
                 read(answer),
@@ -228,7 +232,10 @@ class _MoodleParser:
         return self._texts.convert(source or _source(element), element.get("format", default or self._format))
 
     def _find_file(self, url: str) -> bytes | None:
-        """Look in the current text's own files first: two options may each have an "image.png"."""
+        """Return the content of the embedded or packaged file that a URL names, or None.
+
+        The current text's own files are searched first, because two options may each have an "image.png".
+        """
         path = unquote(url.partition("?")[0]).removeprefix("@@PLUGINFILE@@")
         for file in (*self._owner.findall("file"), *self._question.iter("file")):
             if path in (file.get("path", "/") + file.get("name", ""), "/" + file.get("name", "")):

@@ -78,7 +78,11 @@ def read_qti12_item(item: Element, texts: TextImporter) -> QuizItem:
 
 
 def _correct_text_types(item: Element) -> None:
-    """Some generators label HTML as plain text. The stem decides, as an option may be a sample of HTML."""
+    """Correct the `texttype` of HTML that an exporter has labelled as plain text.
+
+    This is judged by the question's text and not by its options, because an option may show HTML source on
+    purpose.
+    """
     stems = item.xpath("(presentation | presentation/flow)/material/mattext[@texttype='text/plain']/text()")
     is_mislabelled = any(map(_CERTAINLY_HTML.search, stems))
     for element in item.xpath(".//mattext[@texttype='text/plain'][text()]"):
@@ -151,7 +155,11 @@ class _Qti12Parser:
         )
 
     def _categorisation(self) -> QuizItem:
-        """Canvas writes each category as a list of all items, and a condition that names the right ones."""
+        """Read a Canvas categorisation question.
+
+        Canvas writes each category as an input that lists all items, with a scoring condition that names the
+        right ones.
+        """
         convert = self._texts.convert
         labels = {label.get("ident"): _html(label) for label in self._item.iter("response_label")}
         items = {name: convert(html) for name, html in labels.items()}
@@ -170,7 +178,7 @@ class _Qti12Parser:
         )
 
     def _first_variant(self) -> QuizItem:
-        """Canvas exports a formula question with sets of values and their answers."""
+        """Convert a Canvas formula question to a numeric one, using its first exported set of values."""
         variant = self._item.find(".//var_set")
         html = _html(self._item.find("presentation"))
         for variable in variant.findall("var"):
@@ -239,7 +247,10 @@ class _Qti12Parser:
         return bool(element.xpath("render_choice[@shuffle='Yes' or @shuffle='yes']"))
 
     def _find_tests(self, identifier: str) -> tuple[list[Element], list[Element]]:
-        """Return the tests of one input that are not negated, and those of them that earn points."""
+        """Return the scoring rules' comparisons on one input, and the subset that earns points.
+
+        Negated comparisons are left out.
+        """
         path = "conditionvar//*[@respident=$name or ($only and @respident)][count(ancestor::not) mod 2 = 0]"
         tests: list[Element] = []
         rewarded: list[Element] = []
@@ -254,7 +265,10 @@ class _Qti12Parser:
         return {name: self._texts.convert(html) for name, html in labels.items()}
 
     def _read_canvas_blank(self, part: Interaction, element: Element, labels: dict[str, str]) -> None:
-        """Canvas writes the accepted texts of a typed blank as options, like those of a drop-down."""
+        """Fill `part` from a Canvas blank, which is either typed or a drop-down.
+
+        Canvas writes the accepted texts of a typed blank as options too, so `answer_type` decides.
+        """
         if element.xpath(".//*[@answer_type and @answer_type != 'openEntry']"):
             part.kind = "single"
             part.options = self._convert_labels(labels)
@@ -340,7 +354,11 @@ class _Qti12Parser:
         return self._compare(test, responses)
 
     def _lists_alternatives(self, test: Element) -> bool:
-        """Return whether `test` compares a single value with several keys, which it cannot all equal."""
+        """Return whether the comparisons in a `conditionvar` mean "any of" instead of the usual "all of".
+
+        That is so if they compare one single-valued input with several answers, since it cannot equal them
+        all.
+        """
         if len({(child.tag, child.get("respident")) for child in test}) != 1 or test[0].tag != "varequal":
             return False
         part = self._part(test[0])
@@ -448,7 +466,7 @@ def _precision_range(test: Element, value: Fraction) -> NumericAnswer:
 
 
 def _range(test: Element) -> NumericAnswer:
-    """Return the range that a comparison, together with its opposite, describes."""
+    """Return the accepted range for a numeric comparison. A lower bound is paired with its upper bound."""
     require_unambiguous(child_text(test, "."))
     if test.tag == "varequal":
         value = exact_number(test.text or "")
@@ -467,7 +485,7 @@ def _range(test: Element) -> NumericAnswer:
 
 
 def _html(element: Element, replacements: dict[Element, str] | None = None) -> str:
-    """Return the material below an element, without the options of its inputs."""
+    """Return the text and images inside a QTI element as HTML, without the answer options."""
     parts = []
     for child in () if element is None else element:
         if replacements and child in replacements:
@@ -503,7 +521,7 @@ def _html(element: Element, replacements: dict[Element, str] | None = None) -> s
 
 
 def _category(item: Element) -> str:
-    """Name the quiz or bank, and the group if questions are drawn from it."""
+    """Return a question's category path: the title of its quiz or bank, then that of its random group."""
     names = [
         owner.get("title") or qti_metadata(owner, "bank_title")
         for owner in item.iterancestors("assessment", "objectbank")

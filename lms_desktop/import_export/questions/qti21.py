@@ -148,7 +148,10 @@ class _Qti21Parser:
         part.figures = next(iter(figures), None)
 
     def _pairs(self, element: Element) -> list[Interaction]:
-        """Treat each prompt as a drop-down whose options are directed pairs."""
+        """Convert a `matchInteraction` to one single-choice input per prompt.
+
+        Each option's identifier is QTI's directed pair, "prompt answer".
+        """
         name = element.get("responseIdentifier")
         prompts, answers = (
             {choice.get("identifier"): self._take(choice) for choice in side}

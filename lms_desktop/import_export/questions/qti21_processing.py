@@ -71,7 +71,11 @@ def rounded_figures(test: Element) -> int | None:
 
 
 def rounded_range(test: Element, value: Fraction) -> NumericAnswer:
-    """Return the answer for an `equalRounded` expression. Apply it with `rounded_figures`."""
+    """Return the `NumericAnswer` for an `equalRounded` comparison with `value`.
+
+    Rounding to decimal places becomes a range. For significant figures the answer is exact, and the caller
+    must pass `rounded_figures` to its `accepts`.
+    """
     if rounded_figures(test) is not None:
         return range_answer(value, value)
     place = Fraction(1, 10 ** rounding_digits(test.get("figures")))
@@ -127,7 +131,7 @@ class Qti21Processor:
         )
 
     def _execute(self, rules: Iterable[Element]) -> bool:
-        """Return False after `exitResponse`."""
+        """Run response processing rules in order. Return False if `exitResponse` stopped them."""
         for rule in rules:
             if rule.tag == "setOutcomeValue":
                 values = self.evaluate(rule[0])[:_MAX_VALUES]

@@ -81,7 +81,10 @@ class QtiExport:
         return _QTI.questestinterop(assessment)
 
     def _list_questions(self, plan: QuizPlan, bank: Mapping[int, QuizItem]) -> dict[int, int]:
-        """Return the points of each question, in order. The profile has no random draws."""
+        """Return the points of each question to export, by bank ID and in order.
+
+        Common Cartridge has no random draws, so a draw exports the questions in its pool.
+        """
         points: dict[int, int] = {}
         slots = plan_slots(plan, bank)
         for slot in slots:
@@ -187,7 +190,10 @@ class _ItemWriter:
         return _QTI.response_lid(options, ident=_RESPONSE, rcardinality=cardinality)
 
     def _conditions(self) -> list[Element]:
-        """The scoring condition comes first, as cc2olx takes every answer that precedes it for a key."""
+        """Return the question's `respcondition` elements, for its score and its feedback.
+
+        The scoring condition comes first, because Open edX's cc2olx treats every answer before it as correct.
+        """
         if self._question.profile is Profile.ESSAY:
             return [self._condition([_QTI.other()], {})]
         wrong = {"general_incorrect_fb": self._item.incorrect_feedback}
@@ -230,7 +236,7 @@ class _ItemWriter:
 
 
 def _guard_escapes(html: str) -> str:
-    """Keep a text's meaning when cc2olx decodes its entities and percent escapes once too often.
+    """Protect HTML from Open edX's cc2olx, which decodes entities and percent escapes once too often.
 
     A space in TeX, and an empty comment elsewhere, separates `<`, `&` or `%` from what follows. Attributes
     cannot hold a comment, so their quotation marks become typographic.
@@ -243,7 +249,7 @@ def _guard_escapes(html: str) -> str:
 
 
 def _option_material(html: str) -> Element:
-    """Use plain text where that is enough, since cc2olx shows the tags in an option."""
+    """Return an option's `material` element, as plain text if possible, because cc2olx shows HTML tags."""
     paragraph = re.fullmatch(r"(?:<div>\s*)?<p>([^<]*)</p>(?:\s*</div>)?", html)
     return _material(unescape(paragraph[1]), "text/plain") if paragraph else _material(html)
 

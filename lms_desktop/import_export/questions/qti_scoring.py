@@ -69,7 +69,10 @@ class Interaction:
     figures: int | None = None
 
     def probes(self) -> list[Selection]:
-        """Return responses on both sides of every boundary, the likeliest correct one first."""
+        """Return trial responses that reveal how this input is scored, the likeliest correct one first.
+
+        They cover each option, each accepted text, and numbers on and just beyond the ends of each range.
+        """
         if self.kind == "multiple":
             options = tuple(self.options)
             correct = set(self.correct)
@@ -103,7 +106,7 @@ def _point(answer: NumericAnswer, step: Fraction | int) -> str:
 def derive_item(
     text: str, interactions: list[Interaction], process: ResponseProcessor, texts: TextImporter
 ) -> tuple[QuizItem, Fraction]:
-    """Return an equivalent question and the program's best score.
+    """Return a question that scores responses as the QTI rules in `process` do, and their highest score.
 
     The question is a matching one if the interactions have labels, and has blanks if `text` has markers.
 
@@ -126,7 +129,10 @@ def derive_item(
 
 
 def _with_figures(interactions: list[Interaction], body: Numeric, blank: int) -> Numeric:
-    """QTI compares rounded values, and never counts the figures that were typed."""
+    """Give a numeric body the significant figures of its QTI input.
+
+    There is no penalty for typing more or fewer figures, because QTI only compares the rounded values.
+    """
     figures = interactions[max(blank - 1, 0)].figures
     return body if figures is None else replace(body, significant_figures=figures, figures_penalty=0)
 
@@ -169,7 +175,7 @@ class _Prober:
         return self.total - (max(self._score(index, ()), Fraction(0)) if len(self._best) > 1 else 0)
 
     def _answer(self, index: int, selection: Selection, text: str = "") -> WeightedAnswer:
-        """Measure one response while the other interactions are answered correctly."""
+        """Return the credit and feedback for one response to input `index`, with all other inputs correct."""
         score, shown = self._run(self._with(index, selection))
         require_correct_answer([self._weight(index) > 0])
         shared = [*self.general, *self.correct, *self.incorrect]

@@ -35,7 +35,7 @@ from lms_desktop.import_export.questions.qti21 import read_qti21_item
 from lms_desktop.import_export.questions.xml_tree import Element, child_text, parse_questions
 
 MAX_IMPORT_BYTES: Final = 300_000_000
-"""Of a file, and of everything that is read from a package."""
+"""The largest question file, and the most bytes that are read from one ZIP package."""
 _QUESTION_TAGS: Final = {"quiz": "question", "questestinterop": "item", "assessmentItem": "assessmentItem"}
 
 
@@ -59,7 +59,13 @@ class QuizGroup(Struct, frozen=True):
 
 
 class PackageQuestions(NamedTuple):
-    """Distinct questions, and each QTI 1.2 quiz under both its identifier and its document's name."""
+    """The questions and quizzes of a package.
+
+    Attributes:
+        questions: Without duplicates.
+        quizzes: The question groups of each QTI 1.2 quiz, listed under both its identifier and its file's
+            path.
+    """
 
     questions: list[ConvertedItem]
     quizzes: dict[str, tuple[QuizGroup, ...]]
@@ -141,7 +147,7 @@ class _ZipReader:
 
 
 class _QuestionPackage:
-    """The question documents among some files. A file on its own has the name ""."""
+    """Reads the questions and quizzes in a set of files. A single file outside a package has the name ""."""
 
     def __init__(self, names: Iterable[str], read: Callable[[str], bytes]) -> None:
         self._entries = dict.fromkeys(name for name in names if "__MACOSX" not in name)
@@ -159,7 +165,7 @@ class _QuestionPackage:
             yield result
 
     def quizzes(self) -> dict[str, tuple[QuizGroup, ...]]:
-        """Call this after reading all `questions`."""
+        """Return each quiz's question groups. Call this only after iterating over all of `questions`."""
         return {name: tuple(self._groups(quiz)) for name, quiz in self._quizzes.items()}
 
     def _read_documents(self) -> Iterator[ConvertedItem]:
@@ -220,7 +226,10 @@ class _QuestionPackage:
             yield from self._read_distinct_items(root, find_file)
 
     def _read_distinct_items(self, root: Element, find_file: FileFinder) -> Iterator[ConvertedItem]:
-        """Banks repeat the questions of quizzes. One that a single quiz asks twice counts as two."""
+        """Yield the QTI 1.2 questions that were not seen before, since banks repeat those of quizzes.
+
+        A question that one quiz asks twice is yielded twice.
+        """
         asked: Counter[object] = Counter()
         for element in root.iter("item"):
             result = convert_item(_source(element), partial(read_qti12_item, element), find_file)
@@ -252,7 +261,10 @@ class _QuestionPackage:
         return (_worth(group, points) for group in groups)
 
     def _from_bank(self, bank: str, ident: str = "") -> list[QuizGroup]:
-        """Return a bank's questions, or the one named `ident`. If there is none, the group is unusable."""
+        """Return one group for each question of a bank, or only for the question `ident`.
+
+        If nothing matches, return one placeholder group without a usable question.
+        """
         items = self._banks[bank].iter("item") if bank in self._banks else ()
         missing = QuizGroup((self._indexes[bank],) if bank in self._indexes else ())
         return [self._items[item] for item in items if ident in ("", item.get("ident"))] or [missing]
@@ -276,7 +288,7 @@ def _worth(group: QuizGroup, points: str) -> QuizGroup:
 
 
 def _listed_files(documents: Mapping[str, str], kinds: Mapping[str, str]) -> Iterator[tuple[str, str]]:
-    """Yield the paths that tests and then manifests list, each after the kind of document that lists it."""
+    """Yield (kind of listing document, path) for each file that a QTI test or a manifest refers to."""
     reference = r'<(?:\w+:)?(?:assessmentItemRef|resource|file)\b[^<>]*href="([^"]*)"'
     for kind in ("assessmentTest", "manifest"):
         for name, text in documents.items():
@@ -286,7 +298,7 @@ def _listed_files(documents: Mapping[str, str], kinds: Mapping[str, str]) -> Ite
 
 
 def _complete_versions(documents: Mapping[str, str]) -> dict[str, str]:
-    """Map each document that another one supersedes to that one.
+    """Map the path of each reduced copy of a quiz to the path of its complete version.
 
     A Canvas course export has each quiz twice, and only one version has every question type.
     """

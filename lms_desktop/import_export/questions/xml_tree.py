@@ -1,4 +1,4 @@
-"""XML parsing in which one malformed question does not take the others with it."""
+"""Parses the XML of question files, so that one malformed question does not make the rest unreadable."""
 
 import re
 from contextlib import suppress

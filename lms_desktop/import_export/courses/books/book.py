@@ -1,4 +1,4 @@
-"""What the reader of any book format produces."""
+"""The format-independent form of a book, with its chapters and pages, that every book reader produces."""
 
 import re
 from dataclasses import dataclass, field
@@ -11,12 +11,15 @@ from lms_desktop.import_export.courses.parsing import url_path
 from lms_desktop.import_export.questions.xml_tree import Element
 
 STAFF_ONLY: Final = "data-staff-only"
-"""Marks an element that students must not see. Its value, if any, says what the element belongs to."""
+"""The HTML attribute that marks an element, such as a solution, that students must not see.
+
+Its value, if any, names what the element belongs to, such as "Exercise 2.3".
+"""
 
 
 @dataclass(eq=False, slots=True)
 class BookPage:
-    """A page of the course.
+    """A part of a book that becomes one page of the course.
 
     Attributes:
         key: Its `address`, which is the same whichever chapters are chosen.
@@ -35,7 +38,10 @@ class BookPage:
 
 @dataclass(eq=False, slots=True)
 class BookChapter:
-    """A section of the course, with at least one page. `part` names the group of chapters that it is in."""
+    """A chapter, which becomes a section of the course. It has at least one page.
+
+    `part` is the title of the unit or group of chapters that it belongs to, if any.
+    """
 
     title: str
     pages: list[BookPage]
@@ -47,7 +53,7 @@ class SourceBook:
     """A whole book.
 
     Attributes:
-        identity: With the title, tells it from other books.
+        identity: The book's own identifier. Together with the title, it distinguishes the book from others.
         credits: Its authors, publisher and source.
         rights: Its statements of copyright and the addresses of its licences, as it gives them.
         is_incomplete: Its metadata is lost, including whether it is meant for students.
@@ -89,5 +95,8 @@ def is_teacher_note(element: Element) -> bool:
 
 
 def public_text(element: Element) -> str:
-    """Like `text_of`, without what is `STAFF_ONLY`. Use it for titles and the texts of links."""
+    """Return an element's text on one line, without the parts marked `STAFF_ONLY`.
+
+    Use it for titles and link texts, which students see.
+    """
     return one_line("".join(element.xpath(f".//text()[not(ancestor::*[@{STAFF_ONLY}])]")))

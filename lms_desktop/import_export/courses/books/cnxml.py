@@ -80,7 +80,10 @@ def mark_private(document: Element) -> None:
 
 
 def remove_online_exercises(page: BookPage) -> None:
-    """Remove and report the links that stand for exercises on a server, and boxes that held nothing else."""
+    """Remove the placeholders of exercises that exist only on OpenStax's website, and note how many.
+
+    A box or section that contained nothing else is removed too.
+    """
     links = [link for link in page.body.iter("link") if "os-embed" in classes(link) and is_blank(link)]
     for link in links:
         outermost = link
@@ -96,7 +99,7 @@ def remove_online_exercises(page: BookPage) -> None:
 
 
 class ModuleConverter:
-    """Converts a page whose body is a CNXML `document`, after `mark_private`."""
+    """Converts one page's body from CNXML to HTML, in place. Call `mark_private` on the body first."""
 
     def __init__(self, page: BookPage, references: CrossReferences) -> None:
         self._page = page

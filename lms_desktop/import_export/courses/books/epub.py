@@ -57,7 +57,7 @@ _PAGE: Final = 1
 
 
 class _TocEntry(NamedTuple):
-    """`depth` is 0 for a chapter, and `target` is an address."""
+    """An entry in the table of contents. `depth` is 0 for a chapter, and `target` is its URL in the book."""
 
     depth: int
     title: str
@@ -65,12 +65,19 @@ class _TocEntry(NamedTuple):
 
 
 def read_epub(package: Package) -> SourceBook:
-    """Read the first rendition. Raises `CourseFileError` if its package document is unusable."""
+    """Read an EPUB. If it has several renditions, only the first is read.
+
+    Raises:
+        CourseFileError: Its package document (the .opf file) is unusable.
+    """
     return _EpubReader(package).read()
 
 
 def _find_package_document(package: Package) -> str:
-    """Return its name, or "". It is often last in the archive, so a failed download lacks it."""
+    """Return the path of the EPUB's package document (the .opf file), or "" if there is none.
+
+    It is often the last file in the archive, so an incomplete download lacks it.
+    """
     names = [name for name in package.paths if name.endswith(".opf")]
     with suppress(CourseFileError):
         listed = read_xml(package, EPUB_CONTAINER).xpath("//rootfile/@full-path")
@@ -79,7 +86,7 @@ def _find_package_document(package: Package) -> str:
 
 
 def _list_documents(package: Package) -> Element:
-    """Stand in for the package document, with a spine in the order of the files' names."""
+    """Build a substitute for a missing package document, listing the HTML files in order of their names."""
     names = [name for name in package.paths if file_extension(name) in ("xhtml", "html", "htm")]
     if not names:
         raise CourseFileError(
@@ -196,7 +203,7 @@ class _EpubReader:
         return ""
 
     def _read_contents(self) -> list[_TocEntry]:
-        """Read the navigation document, or else EPUB 2's NCX."""
+        """Read the table of contents from EPUB 3's navigation document, or else from EPUB 2's NCX file."""
         items = [item for item in self._items.values() if "nav" in item.get("properties", "").split()]
         items += [item for item in self._items.values() if "dtbncx" in item.get("media-type", "")]
         for item in items:
@@ -221,7 +228,10 @@ class _EpubReader:
             yield from self._list_entries(children, member, depth if groups_chapters else depth + 1)
 
     def _target(self, node: Element, member: str) -> str:
-        """Return where an entry leads, or "". One without a link leads to its first child."""
+        """Return the address that a contents entry links to, or "" if that is not in the book.
+
+        An entry without a link of its own uses the link of its first child.
+        """
         target = resolve_url(node.xpath("string(.//a/@href | .//content/@src)"), member)
         return next((key for key in (target, target.partition("#")[0]) if key in self._elements), "")
 
@@ -232,7 +242,10 @@ class _EpubReader:
         return element is not None
 
     def _list_headings(self, document: BookPage) -> Iterator[_TocEntry]:
-        """Stand in for a table of contents: a file is a chapter, unless it repeats its highest heading."""
+        """Yield contents entries for one file of a book that has no usable table of contents.
+
+        The file starts a chapter. If it has several top-level headings, each of those starts a chapter too.
+        """
         yield _TocEntry(_CHAPTER, _own_title(document), document.key)
         is_whole_book = len(self._opf.findall(".//spine/itemref")) == 1
         levels = (
@@ -273,7 +286,10 @@ def _has_background_images(document: BookPage) -> bool:
 
 
 def _start_of(element: Element) -> Element:
-    """Return the outermost element that starts where this one does, or the heading that it is in."""
+    """Return the element before which to split, so that a new page starts with `element`.
+
+    That is the outermost ancestor with no content before `element`. A heading is never split.
+    """
     for parent in element.iterancestors():
         is_first = not (parent.text or "").strip() and all(
             is_blank(sibling) and not (sibling.tail or "").strip()
@@ -288,7 +304,7 @@ def _start_of(element: Element) -> Element:
 def _split_document(
     document: BookPage, starts: dict[Element, list[_TocEntry]]
 ) -> list[tuple[BookPage, list[_TocEntry]]]:
-    """Return a document's pages, each with the entries that lead to its start."""
+    """Split a file into pages at `starts`. Return each page with the contents entries that point to it."""
     pages = []
     for start in reversed([element for element in document.body.iterdescendants() if element in starts]):
         entries = starts[start]
@@ -301,7 +317,10 @@ def _own_title(page: BookPage) -> str:
 
 
 def _remove_repeated_title(page: BookPage) -> None:
-    """The app shows the title above the page. An empty anchor keeps the links to the heading working."""
+    """Remove a page's opening heading if it repeats the title, which the app already shows above the page.
+
+    An empty anchor takes its place, so that links to the heading still work.
+    """
     heading = next(page.body.iter(*HEADINGS), None)
     if heading is None or has_embedded_content(heading) or heading.xpath(".//sub | .//sup | .//a[@href]"):
         return

@@ -38,7 +38,7 @@ from lms_desktop.text.html_to_markdown import image_suffix, web_link
 from lms_desktop.text.markdown import list_marker
 
 _SOURCE_EXTENSIONS: Final = frozenset({"xhtml", "html", "htm", "xml", "cnxml", "opf", "ncx"})
-"""Never attached as files, because they may hold solutions."""
+"""The extensions of a book's source files. These are never attached, because they may hold solutions."""
 _MAX_PAGE_BYTES: Final = MAX_PAGE_LENGTH - 5_000  # leaves room for editing
 _MAX_FORMULA_BYTES: Final = _MAX_PAGE_BYTES - 1_000
 _INLINE: Final = frozenset({"span", "a", "b", "i", "u", "em", "strong", "sub", "sup", "code", "math"})
@@ -47,10 +47,10 @@ _LICENCE_LENGTH: Final = 400
 
 
 class BookLibrary:
-    """The `SelectiveReader` of one book or a bundle."""
+    """Offers the chapters of one or more books for selection, and builds a course from the chosen ones."""
 
     def __init__(self, package: Package, books: list[SourceBook]) -> None:
-        """Raises `CourseFileError` if no page is readable, or there are too many."""
+        """List the books' chapters. Raises `CourseFileError` if no page is readable, or too many exist."""
         pages = [page for book in books for chapter in book.chapters for page in chapter.pages]
         self._notes = [note for book in books for note in book.notes]
         if all(page.problem or is_blank(page.body) for page in pages):
@@ -68,7 +68,10 @@ class BookLibrary:
         self._chosen.add(self._sections[index])
 
     def build(self) -> ReadCourse:
-        """Each book's chapters are followed by a section with its licence. At least one must be chosen."""
+        """Build the course from the chosen chapters, of which there must be at least one.
+
+        Each book's chapters are followed by a section with its licence.
+        """
         parts = [book.build(self._chosen) for book in self._books if self._chosen & book.sections.keys()]
         items = tuple(item for part in parts for item in part.model.items)
         require_item_limit(len(items))
@@ -86,7 +89,7 @@ class BookLibrary:
 
 
 class _BookCourse:
-    """The entries of a whole book. `sections` has each chapter's pages, by its section."""
+    """Converts one book to course items. `sections` maps each chapter's section to its pages."""
 
     def __init__(self, package: Package, book: SourceBook) -> None:
         self._package = package
@@ -130,7 +133,7 @@ class _BookCourse:
         return ReadCourse(model, licence, self._outline(ordered, model))
 
     def _arrange(self, chosen: Collection[SourceItem]) -> tuple[list[SourceItem], set[SourceItem]]:
-        """Return all entries in order, and those to omit.
+        """Return the entries of the whole book in course order, and the set of those that were not chosen.
 
         Solutions get a section of their own, so that publishing a chapter cannot reveal them.
         """
@@ -148,7 +151,11 @@ class _BookCourse:
         return [entry for entry in entries if entry.published] + [heading, *private], omitted
 
     def _outline(self, entries: list[SourceItem], model: CourseModel) -> tuple[int, ...]:
-        """List the whole book, with the items that the builder added after the entry that they follow."""
+        """Return the plan IDs of the whole book in order, including the chapters that were not chosen.
+
+        An item that the builder added, such as the second half of a long page, is listed after the entry that
+        precedes it in `model`.
+        """
         plan_ids = [derive_plan_id(self._identity, self._book.title, entry.key) for entry in entries]
         groups = {plan_id: [plan_id] for plan_id in plan_ids}
         group: list[int] = []
@@ -160,7 +167,10 @@ class _BookCourse:
         return tuple(chain.from_iterable(groups.values()))
 
     def _licence_entries(self, rights: list[str]) -> list[SourceItem]:
-        """An ordinary page, so that copies and exports of the course carry it."""
+        """Return a section and a page that state the book's authors and licence.
+
+        They are ordinary items, so that copies and exports of the course include them.
+        """
         book = self._book
         changes = _(
             "This course has all or part of the book, converted to pages. Staff may have edited them."
@@ -183,7 +193,7 @@ class _BookCourse:
         return section
 
     def _page_entries(self, page: BookPage) -> Iterator[SourceItem]:
-        """Yield what students read, and then a draft with what is for staff."""
+        """Yield the page that students read, then a draft page with any solutions and teaching notes."""
         entry = SourceItem(page.key, Kind.PAGE, page.title, draft_reason=page.draft_reason)
         entry.notes += page.notes
         if page.problem:
@@ -235,7 +245,10 @@ def _paragraph(text: str) -> str:
 
 
 def _take_private(body: Element) -> Element:
-    """Move what is for staff into a new element. Each piece gets a heading that says where it was."""
+    """Move the `STAFF_ONLY` elements out of `body`, and return a new element that contains them.
+
+    Each gets a heading that says where in the page it was.
+    """
     private = new_element("div")
     elements = body.xpath(f".//*[@{STAFF_ONLY} and not(ancestor::*[@{STAFF_ONLY}])]")
     markers = list(map(_list_marker, elements))  # before any item leaves its list
@@ -256,7 +269,10 @@ def _take_private(body: Element) -> Element:
 
 
 def _needs_gap(element: Element) -> bool:
-    """Return whether closing up would change a sentence, a table's columns or a list's numbers."""
+    """Return whether an element must leave a placeholder when it is removed.
+
+    Without one, a sentence would read differently, table cells would shift or list items would be renumbered.
+    """
     if element.tag == "li":
         return bool(element.xpath(f"parent::ol and following-sibling::li[not(@{STAFF_ONLY})]"))
     return element.tag in ("td", "th") or (element.tag in _INLINE and not is_blank(element))
@@ -287,7 +303,10 @@ def _describe_place(element: Element) -> str:
 
 
 def _protect_dollars(body: Element) -> None:
-    """Isolate each dollar sign in a page that uses MathML. The text between two would be read as TeX."""
+    """In a page that uses MathML, wrap each dollar sign in a span of its own.
+
+    Otherwise the text between two dollar signs would be read as TeX.
+    """
     if body.find(".//math") is None:
         return
     for text in body.xpath(".//text()[contains(., '$') and not(ancestor::math)]"):

@@ -41,7 +41,10 @@ _NAMES: Final = {
     "fr": ("Figure", "Tableau", "Exemple", "Exercice", "Équation"),
     "pl": ("Rysunek", "Tabela", "Przykład", "Zadanie", "Równanie"),
 }
-"""These become part of the book's sentences, so they follow its language and not the user's."""
+"""The labels of numbered elements, by language.
+
+They become part of the book's sentences, so they follow the book's language and not the user's.
+"""
 
 
 def read_openstax(package: Package) -> list[SourceBook]:
@@ -92,7 +95,7 @@ class _CollectionReader:
         )
 
     def _read_part(self, part: Element) -> None:
-        """Read the book or a unit. A module outside any chapter, such as a preface, becomes one."""
+        """Read the chapters of the book or of one unit. A lone module, such as a preface, is a chapter."""
         part_title = text_of(child(part, "title"))
         for element in part.iterfind("content/*"):
             if element.tag == "module":
@@ -130,7 +133,7 @@ class _CollectionReader:
         return page
 
     def _add_chapter(self, chapter: BookChapter, number: str) -> None:
-        """Add a chapter, and name everything in it that a link can lead to."""
+        """Add a chapter, and record the titles and numbers, such as "Figure 2.3", for links into it."""
         self._chapters.append(chapter)
         prefix = f"{number}." if number else ""
         counts = Counter[str]()

@@ -9,7 +9,10 @@ from lms_desktop.import_export.questions.xml_tree import Element
 HEADINGS: Final = ("h1", "h2", "h3", "h4", "h5", "h6")
 _EMBEDDED: Final = ("img", "svg", "math", "object", "embed", "iframe", "audio", "video", "canvas", "script")
 WINDOWS_1252: Final = {code: bytes([code]).decode("cp1252", "ignore") for code in range(0x80, 0xA0)}
-"""For `str.translate`. Books have C1 controls for dashes and quotes, and HTML reads `&#x96;` that way too."""
+"""A `str.translate` table that reads the control characters U+0080 to U+009F as Windows-1252.
+
+Some books use them for dashes and quotes. HTML reads `&#x96;` in the same way.
+"""
 
 
 def text_of(element: Element) -> str:

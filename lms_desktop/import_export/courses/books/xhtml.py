@@ -67,7 +67,10 @@ def parse_document(package: Package, member: str) -> Element:
 
 
 def _numeric_reference(entity: re.Match[bytes]) -> bytes:
-    """EPUB 2 uses the entities of XHTML's DTD, which is not loaded."""
+    """Rewrite an entity such as `&nbsp;` as a numeric character reference.
+
+    EPUB 2 relies on XHTML's DTD to define these entities, but the parser loads no DTD.
+    """
     if entity[0].startswith(b"<"):  # A CDATA section has no entities.
         return entity[0]
     text = unescape(entity[0].decode())
@@ -96,7 +99,10 @@ def read_document(package: Package, page: BookPage) -> None:
 
 
 def _read_styles(package: Package, root: Element, member: str) -> str:
-    """Many books mark italics, subscripts and the numbering of lists only with classes."""
+    """Return the CSS of a document's linked and inline style sheets.
+
+    It is needed because many books mark italics, subscripts and list numbering only with classes.
+    """
     links = root.xpath("head/link[@rel='stylesheet']/@href")
     names = [url_path(resolve_url(link, member)) for link in links]
     sheets = [
@@ -127,7 +133,7 @@ def _use_addresses(element: Element, member: str) -> None:
 
 
 def _simplify(element: Element) -> None:
-    """Replace what only a reading system understands."""
+    """Rewrite e-reader markup, such as `switch`, ruby text and page breaks, as plain HTML in place."""
     if element.tag in ("html", "body", "noscript"):
         element.tag = "div"
     elif element.tag == "br" and not element.xpath("ancestor::pre"):  # separates the words of a title
@@ -146,7 +152,10 @@ def _simplify(element: Element) -> None:
 
 
 def _replace_svg(svg: Element, notes: list[str]) -> None:
-    """Make a drawing an image. The files that it shows, as on most covers, become images of their own."""
+    """Replace an inline SVG with `img` elements: one for each picture that it shows, and one for its shapes.
+
+    Most covers are an SVG that only wraps a picture.
+    """
     description = text_of(child(svg, "title")) or text_of(child(svg, "desc"))
     urls = []
     for image in svg.xpath(".//image[@href]"):
@@ -170,7 +179,10 @@ def _replace_svg(svg: Element, notes: list[str]) -> None:
 
 
 def move_footnotes(pages: list[BookPage], elements: Mapping[str, Element]) -> None:
-    """Put each note at the end of the pages that refer to it. `elements` are the book's, by address."""
+    """Move each footnote to the end of every page that refers to it.
+
+    `elements` maps each address in the book to its element.
+    """
     originals = []
     for page in pages:
         copied = set()

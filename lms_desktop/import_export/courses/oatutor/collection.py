@@ -40,17 +40,21 @@ _PROBLEM_FILE: Final = re.compile(rf"{POOL}/(?P<problem>[^/]+)/(?:steps/(?P<step
 
 
 class _LessonKey(NamedTuple):
-    """Courses that were copied from each other have the same lesson IDs."""
+    """Identifies a lesson. The ID alone is not enough, because copied courses share lesson IDs."""
 
     course: str
     lesson: str
 
 
 class OATutorCollection:
-    """The `SelectiveReader` of the lessons that have problems, in the order of their courses' plans."""
+    """Offers OATutor's lessons for selection, and makes a practice quiz of each chosen one."""
 
     def __init__(self, files: OATutorFiles) -> None:
-        """Raises `CourseFileError` if the list of lessons or of skills is unusable."""
+        """List the lessons that have problems.
+
+        Raises:
+            CourseFileError: The file of lessons or of skills is unusable, or no lesson has problems.
+        """
         self._files = files
         try:
             courses = files.read_json(PLANS_FILE, tuple[OATutorCourse, ...])
@@ -95,7 +99,7 @@ class OATutorCollection:
                 self._add_unlisted(name, _("It names no lesson of the collection."))
 
     def _add_unlisted(self, name: str, reason: str) -> None:
-        """Report a problem with every choice of lessons, since it may belong to any of them."""
+        """Record a problem whose lesson is unknown, to be reported whichever lessons are chosen."""
         self._unlisted.append(ConvertedItem(clean_title(name), None, (reason,)))
 
     def _require_lessons(self) -> None:
@@ -144,7 +148,7 @@ class OATutorCollection:
 
 
 def _lesson_title(lesson: OATutorLesson) -> str:
-    """The two parts are one title, cut after its second word."""
+    """Return a lesson's whole title, which OATutor splits after the second word into `name` and `topics`."""
     return clean_title(f"{lesson.name} {lesson.topics}")
 
 

@@ -7,7 +7,7 @@
     content-pool/PROBLEM/steps/STEP/STEP.json
     content-pool/PROBLEM/steps/STEP/tutoring/STEPDefaultPathway.json
 
-There are about 50,000, and a lesson needs a few hundred. Unlike `Package`, this module unpacks nothing.
+There are about 50,000 files, and a lesson needs a few hundred. Unlike `Package`, this module unpacks nothing.
 """
 
 import json
@@ -52,7 +52,10 @@ class OATutorCourse(Struct, frozen=True, rename="camel"):
 
 
 class OATutorProblem(Struct, frozen=True, rename="camel"):
-    """The text that its steps share. `oer` and `license` are written "address <name>"."""
+    """A problem's JSON file, with the text that all of its steps share.
+
+    `oer` (the source) and `license` have the form "URL <name>".
+    """
 
     title: _Text = ""
     body: _Text = ""
@@ -113,7 +116,11 @@ class OATutorFiles:
 
     @classmethod
     def open(cls, source: Path) -> Self | None:
-        """Return None if `source` is something else. Raises `CourseFileError` if it has too many files."""
+        """Open a folder or ZIP archive, or return None if it is not an OATutor collection.
+
+        Raises:
+            CourseFileError: The collection has too many files.
+        """
         if source.is_dir():
             for plans in (*source.glob(PLANS_FILE), *sorted(source.glob(f"*/{PLANS_FILE}"))):
                 if plans.is_file() and plans.with_name(POOL).is_dir():
@@ -131,7 +138,7 @@ class OATutorFiles:
         return None
 
     def read(self, name: str) -> bytes:
-        """Raises `CourseFileError` if the file is missing, damaged or too large."""
+        """Return a file's content. Raises `CourseFileError` if it is missing, damaged or too large."""
         if name not in self.names:
             raise CourseFileError(_("It is missing from the export."), location=name)
         location = self._location
@@ -149,7 +156,7 @@ class OATutorFiles:
         return data
 
     def read_json(self, name: str, schema: type[_Schema]) -> _Schema:
-        """Raises `CourseFileError` like `read`, or if the file does not follow `schema`."""
+        """Decode a JSON file as `schema`. Raises `CourseFileError` if it is unreadable or does not fit."""
         data = self.read(name)
         try:
             # The published files have NaN, which is not JSON, for a spreadsheet's empty cells.
@@ -166,7 +173,7 @@ def has_problems(names: Iterable[str]) -> bool:
 
 
 def is_oatutor_archive(path: Path) -> bool:
-    """Return whether it is a ZIP archive with OATutor's problems, from its list of files alone."""
+    """Return whether `path` is a ZIP archive with OATutor's problems, judging only by its file names."""
     try:
         with zipfile.ZipFile(path) as archive:
             return has_problems(archive.namelist())

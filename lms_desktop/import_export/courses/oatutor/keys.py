@@ -1,4 +1,8 @@
-"""Chooses the question type that marks a typed answer to one of OATutor's keys."""
+"""Chooses the question type (numeric, algebraic or short answer) for one of OATutor's answer keys.
+
+A student must not earn credit by copying the question. For "Simplify 2x + 3x" with the key 5x, the equivalent
+`2x + 3x` is called a copy, and the chosen type must not accept it.
+"""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -26,7 +30,7 @@ _NUMBER_OR_PAIR: Final = re.compile(r"\d{1,3},\d{3}")
 
 
 class UnmarkableKeyError(InvalidItemError):
-    """No question type can tell right answers from wrong ones."""
+    """No question type can automatically tell right answers from wrong ones for this answer key."""
 
 
 def read_key(key: str) -> Expression | None:
@@ -39,7 +43,7 @@ def read_key(key: str) -> Expression | None:
 
 
 def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -> TypedBody:
-    """Return a body that accepts each key, and not a copy of one of the question's formulas.
+    """Return a question body that accepts each answer key, but not a formula copied from the question.
 
     Args:
         keys: At least one.
@@ -73,7 +77,11 @@ def typed_body(keys: Sequence[str], formulas: Sequence[str], *, is_text: bool) -
 
 
 def _best_against_copies(bodies: Sequence[TypedBody], copies: Sequence[str]) -> TypedBody | None:
-    """Return the first body that marks every copy wrong, or else the first that accepts none."""
+    """Choose the question body that best rejects `copies`, the formulas copied from the question.
+
+    The first body that scores them all as wrong is preferred to one that leaves some for staff to review.
+    Returns None if every body accepts a copy.
+    """
     marks = [(body, {_mark(body, copy) for copy in copies}) for body in bodies]
     usable = [(body, copy_marks) for body, copy_marks in marks if 1 not in copy_marks]
     for body, copy_marks in usable:
@@ -83,7 +91,7 @@ def _best_against_copies(bodies: Sequence[TypedBody], copies: Sequence[str]) -> 
 
 
 def _copies(formulas: Sequence[str], keys: Sequence[Expression]) -> list[str]:
-    """Return, as students would type them, the formulas that are a key in another form."""
+    """Return the question's formulas that equal an answer key but are written differently, in typed form."""
     copies = []
     for shown in filter(None, map(read_expression, formulas)):
         is_given_number = shown.kind == "number" and len(formulas) > 1
@@ -94,12 +102,12 @@ def _copies(formulas: Sequence[str], keys: Sequence[Expression]) -> list[str]:
 
 
 def _symbols(expression: Expression) -> str:
-    """Return its text without brackets, which is the same for `-(1/2)` and `(-1)/2`."""
+    """Return an expression's text without brackets, so that `-(1/2)` and `(-1)/2` compare equal."""
     return re.sub("[()]", "", format_expression(expression))
 
 
 def _candidates(keys: Sequence[Expression], texts: Sequence[str], *, has_copies: bool) -> Iterator[TypedBody]:
-    """Yield the bodies that could mark these keys, the most suitable first."""
+    """Yield the numeric and algebraic question bodies that might suit these answer keys, best first."""
     quantities = map(parse_quantity, texts)
     if all(quantity and not quantity.unit for quantity in quantities):
         yield Numeric(tuple(NumericAnswer(text.replace("−", "-")) for text in texts))
@@ -135,7 +143,12 @@ def _mark(body: TypedBody, typed: str) -> Fraction | None:
 
 
 def _text_body(keys: Sequence[str]) -> ShortAnswer:
-    """Accept a few words, a point, an interval or a name in code. Anything else has too many spellings."""
+    """Return a short-answer body for keys that are a few words, a point, an interval or an identifier.
+
+    Raises:
+        UnmarkableKeyError: A key is anything else. Students could write it in too many ways to compare it as
+            text.
+    """
     answers = []
     for key in keys:
         text = re.sub(r"\$\$|\\left|\\right", "", key).strip()

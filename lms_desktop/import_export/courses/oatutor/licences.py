@@ -15,10 +15,11 @@ _NAME: Final = re.compile(rf"<?CC[ -]?{_TERMS}[ -](?P<version>\d\.\d)>?", re.IGN
 
 
 def attribution(source: str, licence: str) -> str | None:
-    """Return Markdown that links to both, or None unless `licence` is a specific Creative Commons licence.
+    """Return a Markdown credit that links to a problem's source and to its licence.
 
-    Either may be written "address <name>". The result is the same in every language, because questions are
-    recognised by their content when they are imported again.
+    Returns None unless `licence` is a specific Creative Commons licence. Both arguments may have the form
+    "URL <name>". The credit is never translated, because a repeated import recognises questions by their
+    content.
     """
     match = _ADDRESS.fullmatch(licence.strip()) or _NAME.fullmatch(licence.strip())
     if match is None:

@@ -13,16 +13,23 @@ _MAX_TEX_LENGTH: Final = 500
 _SYMBOLS: Final = {r"\times": "*", r"\cdot": "*", r"\div": "/", r"\pi": "π", r"\,": " ", r"\ ": " "}
 _FUNCTION: Final = re.compile("|".join(FUNCTIONS))
 _OTHER_FUNCTION: Final = re.compile(r"cot|[fg] ?\(|[A-Za-z]\([^()+-]*\)")
-"""What the parser would take for a product: `cot`, `f(x + 1)` or `P(A)`. Other names are not alphabetical."""
+"""Matches functions that the parser would misread as products: `cot`, `f(x + 1)` or `P(A)`.
+
+Other names need no pattern, because `read_expression` rejects three or more letters that are not in
+alphabetical order.
+"""
 _MIXED_NUMBER: Final = re.compile(r"(?<![\^\d])\d+ ?\\frac\{\d+\}\{\d+\}")
 _GROUPED_NUMBER: Final = re.compile(r"-?\d{1,3}(,\d{3})+(\.\d+)?")
-"""Any other comma separates items. The parser would read (6,9) as 6.9."""
+"""Matches a number with commas between its thousands.
+
+Any other comma separates items and is rejected, because the parser would read the point (6,9) as 6.9.
+"""
 _SEPARATOR: Final = re.compile(r"((?<![^\W_])[^\W\d_]{2,}(?![\w(^])|[:;?\n]|\A[a-z]\) |[.,](?!\d))")
-"""A word, punctuation or the label of a part, in prose."""
+"""Matches what ends a formula within prose: a word, punctuation or a part's label such as "a)"."""
 
 
 class Wording(NamedTuple):
-    """A text without its layout.
+    """The text of a question, separated into its words and its formulas.
 
     Attributes:
         words: In lower case.
@@ -88,7 +95,10 @@ def _read_until(tokens: deque[str], end: str) -> str:
 
 
 def _convert(token: str, tokens: deque[str]) -> str:
-    """Added brackets are square, so that they never look like a function's."""
+    """Convert one TeX token to typed notation, taking its arguments from `tokens`.
+
+    Added brackets are square, so that they are never mistaken for a function call.
+    """
     match token:
         case "{":
             return _read_until(tokens, "}")

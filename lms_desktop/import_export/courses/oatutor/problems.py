@@ -45,7 +45,7 @@ class ListedProblem:
         return clean_title(replace_tex(self.content.title), 100)
 
     def label(self, name: str) -> str:
-        """Return its title with the name of a folder, by which a report leads to the files at fault."""
+        """Return "title (name)" for the import report, where `name` is the folder of the problem or step."""
         return f"{self.title} ({clean_title(name, 80)})"
 
 
@@ -131,7 +131,10 @@ class _StepConverter:
         )
 
     def _read_hints(self, step: str) -> list[OATutorHint]:
-        """Return all hints or none, since they build on each other. Each is followed by its own hints."""
+        """Return a step's hints in order, each followed by its sub-hints.
+
+        If any hint lacks an open licence, none are returned, because the hints build on each other.
+        """
         path = f"{self._folder}/steps/{step}/tutoring/{step}DefaultPathway.json"
         if path not in self._files.names:
             self._notes.append(_("Its hints are missing from the collection."))
@@ -143,7 +146,7 @@ class _StepConverter:
         return hints
 
     def _hint_credit(self, hint: OATutorHint) -> str | None:
-        """A hint is part of its problem, whose source and licence apply unless it states its own."""
+        """Return a hint's attribution, or None if its licence is not open. It defaults to the problem's."""
         problem = self._problem.content
         return attribution(hint.oer or problem.oer, hint.license or problem.license)
 
@@ -206,7 +209,10 @@ class _StepConverter:
         return to_markdown(text, self._add_figure)
 
     def _add_figure(self, name: str) -> str:
-        """Figures are all named .gif, whatever their format."""
+        """Attach a figure to the question and return its new name.
+
+        The format is detected from the content, because OATutor names every figure .gif.
+        """
         path = f"{self._folder}/figures/{name}"
         data = self._files.read(path) if path in self._files.names else b""
         suffix = image_suffix(data)

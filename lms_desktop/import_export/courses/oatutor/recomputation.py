@@ -1,7 +1,7 @@
 """Finds answer keys that contradict their question.
 
-OATutor does not record what a question asks for, so this goes by the English verbs of its instruction. The
-result can only hold a problem back. It never changes a key or a mark.
+OATutor does not record what a question asks for, so this goes by the English verbs of its instruction. A
+contradiction only causes the problem to be left out of the import. It never changes a key or a mark.
 """
 
 import re
@@ -28,10 +28,13 @@ _ANGLE: Final = re.compile("sin|cos|tan")
 
 
 def contradicted_formula(question: Wording, key: Expression, *, is_subquestion: bool) -> str | None:
-    """Return the formula whose value or solution the key is not, or None if it is or that cannot be told.
+    """Recompute a question's answer, and return the question's formula if the answer `key` is wrong.
+
+    Returns None if the key is right, or if the answer cannot be recomputed.
 
     Args:
-        is_subquestion: It can refer to values and operations in earlier hints, so less can be recomputed.
+        is_subquestion: Whether the question is inside a hint. It may then rely on earlier hints, so fewer
+            forms are checked.
     """
     instruction = " ".join(question.words)
     values, formulas = _split_assignments(question.formulas)
@@ -72,7 +75,11 @@ def _constant(expression: Expression | None) -> Decimal | None:
 
 
 def _rounding_margin(key: Expression, *, is_rounded: bool) -> Decimal:
-    """Return half a unit of the last place of a decimal, or of a whole number if rounding is asked for."""
+    """Return how far an answer key may be from the exact value because it was rounded.
+
+    That is half a unit in the last place of a decimal, or of a whole number if the question asks for
+    rounding. Any other key must be exact.
+    """
     number = re.fullmatch(r"−?\d+(?:\.(\d+))?", format_expression(key))
     if number and (number[1] or is_rounded):
         return Decimal("0.5").scaleb(-len(number[1] or ""))
@@ -92,7 +99,7 @@ def _has_other_value(
 
 
 def positive_domains(*expressions: Expression) -> Domains:
-    """Textbooks assume that variables are positive when they simplify roots."""
+    """Declare every variable of the expressions positive, as textbooks assume when they simplify roots."""
     names = {name for expression in expressions for name in expression.variables}
     return tuple((name, "positive") for name in sorted(names))
 

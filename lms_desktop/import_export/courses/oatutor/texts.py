@@ -22,7 +22,7 @@ from lms_desktop.text.tex_text import replace_tex
 FIGURE: Final = re.compile(r"##([^\s#\\]+)(?:##)? *")
 VARIABLE: Final = re.compile(r"@\{([^{}]*)\}")
 _COMMAND: Final = re.compile(r"\\(?:neq(?![a-z])|(?!n)[a-zA-Z]+)")
-"""Any other command that starts with n is a line break followed by a word."""
+r"""Matches a TeX command in prose. Except in `\neq`, `\n` is OATutor's line break and not a command."""
 _STRAY_MARKUP: Final = re.compile(r"\*\*|\\[a-zA-Z()\[\]=,]|[\^_]\{")
 
 
@@ -38,14 +38,17 @@ def fill_variables(text: str, variables: Variables) -> str:
 
 
 def split_formulas(text: str) -> list[str]:
-    """Return prose and formulas in turn, starting and ending with prose. Line breaks become real ones."""
+    """Split a text at `$$` into prose (even indexes) and formulas (odd indexes).
+
+    OATutor's two-character line breaks in the prose become real ones.
+    """
     parts = clean_text(text).strip().split("$$")
     parts[::2] = [_COMMAND.sub(_symbol, prose).replace("\\n", "\n") for prose in parts[::2]]
     return parts
 
 
 def _symbol(command: re.Match[str]) -> str:
-    """Return the character of a command such as that for α, which authors also use outside of formulas."""
+    """Return the Unicode symbol, such as α, for a TeX command in prose, or else the command unchanged."""
     text = replace_tex(f"$${command[0]}$$").strip()
     is_symbol = len(text) == 1 and unicodedata.category(text) in ("Ll", "Lu", "Sm")
     return text if is_symbol and not text.isascii() and text != "√" else command[0]
@@ -95,7 +98,7 @@ def _formula(tex: str) -> str:
 
 @lru_cache(maxsize=10_000)
 def _is_well_formed(tex: str) -> bool:
-    """Return whether a formula is valid, and has nothing left of the notation that it was converted from."""
+    """Return whether a formula is valid TeX, without leftovers of other notations such as `**`."""
     if {"**", "$", "%", "\\"} & set(re.findall(r"\\.|\*\*|.", tex)):
         return False
     try:
