@@ -36,9 +36,12 @@ MODEL_TIME_FACTOR = 5
 _MODEL_TIME_S = 20
 _MODEL_MEMORY = 96 << 20
 _SQL_TOLERANCE = 1e-13
-"""The sqlite3 shell prints 15 digits, and 2 equals 2.0."""
+"""The relative tolerance for numbers in SQL results. The sqlite3 shell prints 15 digits, and 2 equals 2.0."""
 _TIES_FUEL_FACTOR = 3
-"""The search for ties runs a query twice, and without its LIMIT."""
+"""How many times the usual instruction limit the search for tied rows gets.
+
+The search runs the query twice, and without its LIMIT.
+"""
 _Weights = dict[str, Annotated[float, msgspec.Meta(ge=-1e6, le=1e6)] | None]
 
 
@@ -93,7 +96,7 @@ class CaseResult(msgspec.Struct, frozen=True):
 
 
 def score_range(results: Sequence[CaseResult], maximum: int) -> tuple[int, int]:
-    """Return the share of `maximum` that is earned if every unsupported test fails, and if every one passes.
+    """Return the lowest and highest score out of `maximum`, given that staff decide unsupported tests.
 
     Cases are weighted by their points, which the tests in a file share by their weights.
     """
@@ -129,7 +132,9 @@ def run_limits(suite: CodeTestSuite) -> RunLimits:
 def calibrate(
     sandbox: Sandbox, suite: CodeTestSuite, on_progress: Callable[[str], object] = lambda _text: None
 ) -> tuple[CodeTestSuite, list[str]]:
-    """Run the model solution to derive the limits, and the expected rows of queries that have none.
+    """Run the teacher's model solution on every test, to set the suite's time and memory limits.
+
+    A SQL case without expected rows also gets the rows that the model solution returns.
 
     Returns:
         The updated suite, and the names of the cases that the model solution does not pass.
@@ -170,7 +175,7 @@ class _ModelRun(NamedTuple):
 
 
 def _run_model_solution(sandbox: Sandbox, suite: CodeTestSuite, case: CodeTest, allowed_s: int) -> _ModelRun:
-    """Run one case with the ordinary limits, and again with the large ones if it needs them."""
+    """Run the model solution on one case, and retry with the large limits if it exceeds memory or output."""
     for is_large in (False, True):
         limits = run_limits(replace(suite, model_limits=ModelLimits(allowed_s, is_large)))
         if not is_large:  # leaves a margin for students
@@ -231,7 +236,7 @@ class Autograder:
         ]
 
     def _provided(self, case: CodeTest) -> dict[str, bytes]:
-        """Return the instructor's files that a case may see."""
+        """Return the instructor's files to place beside the program. Only hidden cases get hidden files."""
         kinds = (CaseKind.SUPPORT, CaseKind.UNIT) if case.kind is CaseKind.UNIT else (CaseKind.SUPPORT,)
         cases = [other for other in self._suite.cases if other.kind in kinds and other.hidden <= case.hidden]
         files = {other.name: other.content for other in cases}
@@ -256,7 +261,7 @@ class Autograder:
         return layout.entry_points({name: data for name, data in files.items() if name not in taken})
 
     def _find_script(self, case: CodeTest, files: ProgramFiles) -> str | None:
-        """Return the file that an input/output case runs, unless there is none or a choice."""
+        """Return the submitted file that an input/output case runs, or None unless exactly one fits."""
         scripts = self._candidate_scripts(case, files)
         needs_query = is_query(case.script or self._suite.script)
         return scripts[0] if len(scripts) == 1 and (is_query(scripts[0]) or not needs_query) else None
@@ -308,7 +313,7 @@ class Autograder:
             return None
 
     def _find_model_ties(self, case: CodeTest) -> list[TieGroup] | None:
-        """Like `_find_ties` for the model solution. Without one, there are no groups."""
+        """Like `_find_ties`, for the model solution's query. Returns [] if there is no such query."""
         if case not in self._model_ties:
             files = self._suite.files(CaseKind.SOLUTION)
             path = self._find_script(case, files)
@@ -371,7 +376,11 @@ class Autograder:
         return CaseResult(case, case.name, CaseStatus.FAILED, output=output)
 
     def _discover(self, case: CodeTest) -> _Weights:
-        """List a file's tests without any submission, which therefore cannot hide or reweigh one."""
+        """Return the tests in a test file, with their declared weights.
+
+        They are collected without the student's files, so a submission cannot hide a test or change its
+        weight.
+        """
         if case not in self._discovered:
             files = self._provided(case)
             run = self._sandbox.run(files, case.name, mode="discover", provided=tuple(files))
@@ -427,7 +436,11 @@ def _expects_prompts(case: CodeTest, run: RunResult) -> bool:
 
 
 def _spellings(expected: str) -> list[str]:
-    """Return expected rows as they were typed, and as they read if commas or tabs separate the columns."""
+    """Return the possible readings of a query's expected rows.
+
+    These are the text as typed and, unless it has a "|", the text with commas or tabs converted to that
+    column separator.
+    """
     answers = [expected]
     with suppress(csv.Error):
         for delimiter in ",\t" if "|" not in expected else "":
@@ -442,7 +455,10 @@ def _has_header(rows: str, run: RunResult) -> bool:
 
 
 def _replaced_subject(files: ProgramFiles, wanted: set[str], support: ProgramFiles) -> str | None:
-    """Return a support module that replaces the only work of the student's that the tests use."""
+    """Return the path of a support file that would be tested instead of the student's work, or None.
+
+    That happens when the instructor's support files overwrite every submitted file that the tests use.
+    """
     used = {path: name for path in sorted(wanted) if (name := layout.find_script(files, path))}
     if not used.keys() <= support.keys():
         return None
@@ -457,7 +473,11 @@ def _source_with_helpers(case: CodeTest, provided: ProgramFiles) -> str:
 
 
 def _mark_inconclusive(results: Iterable[CaseResult], source: str, own: ProgramFiles) -> Iterator[CaseResult]:
-    """Leave to staff the tests that cannot fail, and those that lack a package."""
+    """Yield the results, changing those that prove nothing to `UNSUPPORTED`, so that staff review them.
+
+    That applies to a test that only prints and so cannot fail, one that imports a missing package, and a
+    notebook test that hit a limit.
+    """
     only_prints = "print(" in source and not re.search(
         r"assert|raise|exit\(|fail\w*\(|doctest|>>>|set_score", source
     )
@@ -477,7 +497,10 @@ def _mark_inconclusive(results: Iterable[CaseResult], source: str, own: ProgramF
 
 
 def _weigh(discovered: _Weights, collected: _Weights, file: str) -> dict[str, float]:
-    """Return each required test's weight. As on Gradescope, one without a weight among others has none."""
+    """Return the weight of each test that counts.
+
+    As on Gradescope, if some tests declare a weight, the others get 0. If none does, each gets 1.
+    """
     declared = collected | {name: weight for name, weight in discovered.items() if weight is not None}
     names = _required_tests([*discovered], [*collected], file)
     weights = {name: max(declared.get(name) or 0, 0) for name in names}
@@ -485,7 +508,11 @@ def _weigh(discovered: _Weights, collected: _Weights, file: str) -> dict[str, fl
 
 
 def _required_tests(discovered: list[str], collected: list[str], file: str) -> list[str]:
-    """Prefer the collected IDs, whose parameters can depend on the solution, unless some are missing."""
+    """Return the IDs of the tests in a file that a submission must pass.
+
+    `collected` was listed with the submission present, and is preferred because test parameters can depend on
+    it. `discovered` was listed without it, and supplies any tests that `collected` lacks.
+    """
     if discovered == [file]:
         return collected or discovered
     missing = Counter(name.partition("[")[0] for name in discovered)

@@ -1,4 +1,4 @@
-"""The wasmtime settings, and the subprocess that builds an image with them."""
+"""Configures wasmtime, and contains the subprocess that compiles the sandbox's Python image."""
 
 import importlib
 import importlib.util
@@ -29,7 +29,12 @@ def create_engine(target: str = "") -> Engine:
 
 
 def build_main() -> int:
-    """Read [snapshot, output] from stdin, and write the snapshot or the image TARGET.cwasm to `output`."""
+    """Run one step of building the sandbox image. Reads the JSON paths [snapshot, output] from stdin.
+
+    If both have the same file name, this writes the snapshot: Python as a portable WebAssembly component.
+    Otherwise it compiles the snapshot to machine code, for the target triple in the name of `output`
+    (TARGET.cwasm).
+    """
     snapshot, output = map(Path, json.load(sys.stdin.buffer))
     try:
         if output.name == snapshot.name:

@@ -94,7 +94,10 @@ def read_tests(paths: Sequence[Path], script: str = "main.py") -> ImportedTests:
 
 
 def _choose_root(files: dict[str, bytes], source: Path) -> dict[str, bytes]:
-    """Keep the folder around the tests only if they import it, or look in its parent."""
+    """Return the test files, with or without their enclosing folder at the start of their paths.
+
+    The folder is kept only if the tests refer to it by name, or look for files in its parent.
+    """
     folder = source.resolve().name if source.is_dir() else ""
     tops = {name.partition("/")[0] for name in files}
     if not folder and len(tops) == 1 and not tops & files.keys():  # an archive of one folder

@@ -22,9 +22,12 @@ from lms_desktop.system.limited_process import (
 )
 
 TOOLCHAIN = ("componentize-py==0.25.1", "wasmtime==51.0.0")
-"""As pinned in pyproject.toml. An image loads only in the wasmtime that compiled it."""
+"""The versions of the tools that build the image, as pinned in pyproject.toml.
+
+An image loads only in the version of wasmtime that compiled it.
+"""
 IMAGE_FOLDER = Path(sys.prefix, "share", "lms-desktop", "sandbox")
-"""The image is machine code, so it lives with the program and never in a user's folder."""
+"""Where the compiled image is stored. It is machine code, so it is never kept in a user's folder."""
 _BUILD_LIMITS = ResourceLimits(seconds=900, memory=4 << 30, poll_s=0.5)
 
 

@@ -1,4 +1,7 @@
-"""Recognises existing tests by their content, and says what becomes of every file. Nothing is executed."""
+"""Imports a teacher's existing test files, classifying each by name and content without running it.
+
+Every file becomes a test, a support file or part of the model solution, or is skipped with a reason.
+"""
 
 import ast
 import json
@@ -44,7 +47,7 @@ _PARSE_ERRORS = (SyntaxError, ValueError, LookupError, TypeError, AttributeError
 
 @dataclass(slots=True)
 class ImportedTests:
-    """The cases made from some files.
+    """The test cases that were imported from a teacher's files, with a report on them.
 
     Attributes:
         notes: What to check or what has changed, by the name of a case.
@@ -67,7 +70,7 @@ def recognize_tests(files: Mapping[str, bytes], script: str = "main.py") -> Impo
 
 @dataclass(frozen=True, slots=True)
 class _ModuleSurvey:
-    """What the tests and the file names say about the modules that are not tests.
+    """Evidence for deciding whether each Python file that is not a test is a helper or a model solution.
 
     Attributes:
         absent: The modules that the tests need, but that are not among the files.
@@ -100,7 +103,7 @@ class _ModuleSurvey:
 
 
 class _Importer:
-    """Each step takes the files that it recognises out of `_texts`."""
+    """Classifies the files in a series of steps. Each step removes the files that it knows from `_texts`."""
 
     def __init__(self, files: Mapping[str, bytes], script: str) -> None:
         self._files = files
@@ -147,7 +150,10 @@ class _Importer:
         return any(other != name and tails & paths for other, paths in self._references.items())
 
     def _take_kattis_package(self) -> None:
-        """See https://www.kattis.com/problem-package-format/."""
+        """Read the comparison settings and the model solution of a Kattis problem package, if this is one.
+
+        See https://www.kattis.com/problem-package-format/.
+        """
         if "problem.yaml" not in self._texts:
             return
         settings = re.sub(r"#.*", "", self._texts["problem.yaml"])
@@ -275,7 +281,7 @@ class _Importer:
                 self._attach_query(name, queries)
 
     def _attach_query(self, name: str, queries: Mapping[str, str]) -> None:
-        """Make the cases with a query's expected rows run it, and add a case if there is none."""
+        """Link a model SQL query to the cases that hold its expected rows, adding a case if none does."""
         cases = self._result.cases
         path = PurePosixPath(name)
         indexes = _find_cases_of_query(cases, path, is_only_query=len(queries) == 1)
@@ -290,7 +296,11 @@ class _Importer:
             cases[index] = replace(cases[index], script=script, any_order=any_order)
 
     def _take_embedded_tests(self) -> None:
-        """Copy tests out of a model solution, so that students neither see it nor can delete them."""
+        """Turn the doctests and notebook test cells inside model solutions into separate test cases.
+
+        Students can then run the tests without seeing the solution, and cannot delete them from their own
+        file.
+        """
         for name, text in list(self._texts.items()):
             is_notebook = name.endswith(".ipynb")
             if not (is_notebook or self._has_docstring_tests(name, text)):
@@ -377,7 +387,7 @@ class _Importer:
                 self._take(name, CaseKind.SUPPORT, hidden=_is_hidden(name) and not is_needed)
 
     def _hide_dependents(self) -> None:
-        """Only hidden tests get hidden files."""
+        """Hide each test that uses a hidden file, because only hidden tests are given hidden files."""
         cases = self._result.cases
         secrets = [case.name for case in cases if case.hidden and case.kind is not CaseKind.SOLUTION]
         for index, case in enumerate(cases):

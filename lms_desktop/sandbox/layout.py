@@ -1,4 +1,4 @@
-"""Arranges a submission's files so that the tests find them, however the student has wrapped them."""
+"""Arranges a submission's files so that the tests find them, whatever folders the student put them in."""
 
 import posixpath
 import re
@@ -14,9 +14,10 @@ _IMPORT = re.compile(r"(?m)(?:^|[:;]|>>>)[ \t]{0,80}(?:from +\.*([\w.]*) +)?impo
 
 
 def imported_modules(source: str, *, members: bool = False) -> set[str]:
-    """Return the dotted names that code imports, except those that the sandbox has.
+    """Return the dotted names of the modules that code imports, except standard and test libraries.
 
-    With `members`, `from a import b` also gives "a.b". The host's parser may be too old for the code.
+    With `members`, `from a import b` also gives "a.b". This uses regular expressions, because the app's own
+    Python may be too old to parse the code.
     """
     modules = set(re.findall(r"""(?:import_module|__import__|run_notebook)\(["']([^"'\n]+)["']""", source))
     for package, names in _IMPORT.findall(source):
@@ -39,12 +40,12 @@ def _is_foreign(module: str) -> bool:
 
 
 def _key(path: str) -> str:
-    """A notebook stands for the script of its name, and students on Windows never notice case."""
+    """Normalise a path for matching: ignore case, as Windows does, and treat "a.ipynb" as "a.py"."""
     return re.sub(r"\.ipynb$", ".py", path.lower())
 
 
 def find_script(files: Collection[str], name: str) -> str | None:
-    """Return the outermost file called `name`."""
+    """Return the least deeply nested path that ends in `name`, ignoring case, or None."""
     matches = [path for path in files if f"/{_key(path)}".endswith(f"/{_key(name)}")]
     return min(matches, key=lambda path: (path.count("/"), not path.endswith(name), path), default=None)
 
@@ -78,13 +79,17 @@ def entry_points(files: ProgramFiles) -> list[str]:
 
 
 def move_to_top(files: ProgramFiles, folder: str) -> dict[str, bytes]:
-    """Remove the prefix `folder`. Its files replace others of the same name."""
+    """Move the files in `folder` to the top level, replacing any files of the same name there."""
     outside_first = sorted(files, key=lambda name: name.startswith(folder))
     return {name.removeprefix(folder): files[name] for name in outside_first}
 
 
 def arrange(submitted: ProgramFiles, wanted: Collection[str]) -> dict[str, bytes]:
-    """Add copies of files at the `wanted` paths, and remove the student's pytest hooks."""
+    """Return a submission with copies of its files at the `wanted` paths, where the tests look for them.
+
+    The student's `conftest.py` files and top-level `__init__.py` are removed, so that they cannot change how
+    pytest runs.
+    """
     keys = set(map(_key, wanted))
     matches: Counter[str] = Counter()
     for name in submitted:
@@ -112,7 +117,10 @@ def arrange(submitted: ProgramFiles, wanted: Collection[str]) -> dict[str, bytes
 
 
 def overlay(files: ProgramFiles, provided: ProgramFiles) -> dict[str, bytes]:
-    """Add the instructor's files, without any of the student's that would replace or shadow them."""
+    """Combine a student's `files` with the instructor's `provided` files, which win any conflict.
+
+    A student's package that would shadow a provided module loses its `__init__.py`.
+    """
     # An empty __init__.py only marks a package, which may be the student's.
     provided = {
         name: data

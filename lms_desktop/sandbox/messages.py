@@ -6,7 +6,11 @@ from typing import Annotated, Literal
 from msgspec import Meta, Struct
 
 RunMode = Literal["interactive", "script", "discover", "pytest", "child", "ties", "first_key_ties"]
-"""The last two report a SQL file's `TieGroup`s, by all of its sort terms or by only the first."""
+"""How the sandbox runs a file.
+
+"ties" and "first_key_ties" report the `TieGroup`s of a SQL query: the rows that are equal in all of its ORDER
+BY terms, or in the first term.
+"""
 Coordinate = Annotated[float, Meta(ge=-1e7, le=1e7)]
 
 
@@ -31,7 +35,7 @@ class RunLimits(Struct, frozen=True):
         fuel: WebAssembly instructions. Unlike a clock, they give the same result on a slow computer.
             Programs that the run starts use the same fuel.
         wall_s: A backstop for waiting and I/O, which use no fuel. Waiting for the user does not count.
-        disk: How much the program's folder may grow. Likewise `files`.
+        disk: How much the program's folder may grow.
     """
 
     fuel: int = 10**10

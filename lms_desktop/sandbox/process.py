@@ -34,7 +34,7 @@ from lms_desktop.system.limited_process import (
 )
 
 ProgramFiles = Mapping[str, bytes]
-"""Contents by relative POSIX path."""
+"""A program's files: their contents, by relative POSIX path."""
 
 MAX_PROGRAM_BYTES = 32 << 20
 TEST_LIMITS = RunLimits()
@@ -212,7 +212,7 @@ def _remove(folder: Path) -> None:
 
 
 def remove_abandoned_folders() -> None:
-    """Delete the plaintext that an app left behind when it was killed during a run."""
+    """Delete the temporary folders, with students' unencrypted code, of apps that were killed in a run."""
     for folder in Path(tempfile.gettempdir()).glob(f"{_FOLDER_PREFIX}*"):
         with suppress(ValueError, OverflowError):
             if not psutil.pid_exists(int(folder.name.split("-")[2])):

@@ -30,11 +30,11 @@ _MAX_REPORT_CHARS = 4 << 20
 _EVENT_OVERHEAD = 100
 _MIN_CHILD_OUTPUT = 1 << 20
 _MOUNTS = {"/work": "work", "/tmp": "tmp", "/autograder/submission": "work", "/autograder/source": "work"}
-"""Tests written for Gradescope use its absolute paths."""
+"""Maps paths inside the sandbox to the run's subfolders. Tests for Gradescope expect /autograder."""
 
 
 class _RunStoppedError(Exception):
-    """Raised in a host call to trap the guest, which cannot catch it."""
+    """Raised in a callback from WebAssembly to abort the sandboxed program, which cannot catch it."""
 
 
 def _classify_difference(expected: str, actual: str) -> str:
@@ -108,7 +108,10 @@ class _GuestRun:
 
 
 class _ChildRun(_GuestRun):
-    """A program that another one started. It shares the parent's folder and fuel, and sends it its output."""
+    """A Python subprocess that the sandboxed program started.
+
+    It shares the parent's folder and instruction budget, and its output is returned to the parent.
+    """
 
     stdin_name = "child-stdin"
 

@@ -1,4 +1,8 @@
-"""Decides whether a query's result depends on rows that tie. `resources/sandbox/ties.py` finds those rows."""
+"""Decides whether a SQL query passed or failed only because of the order of tied rows.
+
+Rows tie if ORDER BY does not tell them apart. SQL may return them in any order, and LIMIT may keep any of
+them, so two correct queries can differ. `resources/sandbox/ties.py` finds the tied rows.
+"""
 
 import re
 from collections import Counter
@@ -31,12 +35,12 @@ class TieGroup(Struct, array_like=True, frozen=True):
 
     @property
     def is_cut(self) -> bool:
-        """Whether some of the rows are left out."""
+        """Whether LIMIT or OFFSET removes some of these tied rows from the output."""
         return self.kept < len(self.rows)
 
 
 def could_print(groups: Sequence[TieGroup], output: str, comparison: Comparison, *, any_order: bool) -> bool:
-    """Return whether some way of breaking a query's ties might give `output`. In doubt, it might."""
+    """Return whether some order of a query's tied rows could produce `output`. If unsure, return True."""
     if comparison.contains:  # the output need not be whole rows
         return any(len(set(group.rows)) > 1 for group in groups)
     lines = normalize_output(output)
@@ -62,7 +66,11 @@ def could_print(groups: Sequence[TieGroup], output: str, comparison: Comparison,
 def has_other_ties(
     groups: Sequence[TieGroup], model: Sequence[TieGroup], comparison: Comparison, *, any_order: bool
 ) -> bool:
-    """Return whether a query leaves a choice between rows that the model solution does not leave."""
+    """Return whether the student's query (`groups`) has tied rows that do not tie in the `model` query.
+
+    If so, its output may have matched only by luck. With `any_order`, only ties that LIMIT or OFFSET cuts
+    through matter.
+    """
 
     def distinct(group: TieGroup) -> frozenset[str]:
         return frozenset(_normalize(row, comparison) for row in group.rows)
@@ -79,7 +87,7 @@ def has_other_ties(
 
 
 def _normalize(row: str, comparison: Comparison, *, ignore_numbers: bool = False) -> str:
-    """Give the same text to rows that differ only in spacing, in how numbers are written, or as allowed."""
+    """Normalise a result row for comparison: its spacing, its numbers and, if allowed, its case."""
 
     def rewrite(number: re.Match[str]) -> str:
         if ignore_numbers:

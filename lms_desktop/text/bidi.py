@@ -68,10 +68,11 @@ def has_right_to_left(text: str) -> bool:
 
 
 def is_paragraph_rtl(text: str, *, in_rtl: bool) -> bool:
-    """Return whether course content runs from right to left. `in_rtl` is the direction around it.
+    """Return whether a paragraph of course content runs from right to left.
 
-    Right-to-left surroundings give way only to text that is wholly in a left-to-right script, since a
-    sentence may be mostly formulas or code. Others give way if at least half of the words are right to left.
+    In right-to-left surroundings (`in_rtl`) it does, unless it has letters and all of them are left-to-right:
+    an Arabic sentence may be mostly formulas or code. In left-to-right surroundings, at least half of its
+    words must be right-to-left.
     """
     if not has_right_to_left(text):
         return in_rtl and "L" not in _classify(text)
@@ -92,7 +93,7 @@ def is_phrase_rtl(text: str, *, in_rtl: bool) -> bool:
 
 
 def _opposite_runs(text: str, in_rtl: bool) -> Iterator[tuple[int, int]]:
-    """Yield the ranges that run against the text's direction. None separates a pair of brackets."""
+    """Yield the (start, end) of each run against the text's direction, never splitting a bracket pair."""
     pattern = _LEFT_TO_RIGHT_RUN if in_rtl else _RIGHT_TO_LEFT_RUN
     for match in pattern.finditer(_classify(text)):
         run = match[0]
@@ -113,14 +114,20 @@ def _marks(text: str, offset: int, is_rtl: bool, in_rtl: bool) -> Iterator[Mark]
 
 
 def paragraph_marks(text: str, *, in_rtl: bool) -> Iterator[Mark]:
-    """Yield, in order, the isolates for course content that is laid out in the direction `in_rtl`."""
+    """Yield the (offset, bidi isolate) pairs to insert into a paragraph of course content, in order.
+
+    `in_rtl` is whether the paragraph is laid out from right to left.
+    """
     for line in _LINE.finditer(text):
         is_rtl = has_right_to_left(line[0]) and is_paragraph_rtl(line[0], in_rtl=in_rtl)
         yield from _marks(line[0], line.start(), is_rtl, in_rtl)
 
 
 def isolate(text: str, *, in_rtl: bool) -> str:
-    """Return interface text with isolates, for display only. Lines and phrases between "·" are independent.
+    """Insert Unicode bidi isolates into interface text, so that mixed directions display correctly.
+
+    Use the result only for display. Each line, and each phrase between "·" separators, gets its own
+    direction.
 
     Left-to-right text in a left-to-right interface is returned unchanged.
     """

@@ -54,7 +54,7 @@ _RANGE: Final = re.compile(rf"({_NUMBER})(?:\s*(?:[-–]|to|a|bis)\s*({_NUMBER})
 
 @dataclass(frozen=True, slots=True)
 class Reference:
-    """A parsed name.
+    """The parsed form of a phrase or title that names part of a course, such as "slides 4-6 of week 3".
 
     Attributes:
         numbers: (label, number) pairs such as ("section", "3.2"). The label is "" for a bare number.
@@ -70,11 +70,15 @@ class Reference:
 
     @property
     def is_numbered(self) -> bool:
-        """Whether a number identifies it, as in "week 2" but not in "World War 2"."""
+        """Whether the reference picks its target by number, as "week 2" does and "World War 2" does not."""
         return any(label or not self.words for label, _ in self.numbers)
 
     def has_numbers_of(self, wanted: "Reference", *, any_label: bool = False) -> bool:
-        """Return whether this name has one of the wanted numbers for each label. 3.2 is part of 3."""
+        """Return whether this reference has one of the numbers in `wanted` for each of its labels.
+
+        "Week 3" satisfies "weeks 2-4", and "section 3.2" satisfies "section 3". With `any_label`, only the
+        numbers are compared.
+        """
         matched = {
             label
             for label, number in wanted.numbers

@@ -1,4 +1,4 @@
-"""Markdown as the blocks that the visual editor can change without losing anything."""
+"""Converts between Markdown and the visual editor's blocks, and checks that editing would lose nothing."""
 
 import re
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ _EDITABLE_TAG: Final = re.compile(
 
 
 def is_editable(html: str) -> bool:
-    """Return whether blocks can hold every tag and attribute of rendered Markdown."""
+    """Return whether the visual editor can represent every tag and attribute of this rendered Markdown."""
     return html.count("<") <= _MAX_TAGS and "<" not in _EDITABLE_TAG.sub("", html)
 
 
@@ -38,7 +38,7 @@ def normalise(blocks: Sequence[Block]) -> tuple[Block, ...]:
 
 
 class MarkdownWriter:
-    """Writes a document after each keystroke, reusing the work on the blocks that have not changed."""
+    """Converts the editor's blocks to Markdown after each keystroke, caching the unchanged blocks."""
 
     def __init__(self) -> None:
         self._written: dict[Block, list[tuple[Block, str]]] = {}

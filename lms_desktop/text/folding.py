@@ -1,4 +1,4 @@
-"""Folds away the differences that people do not type when they search.
+"""Normalises text for searching, by removing differences such as case and accents ("folding").
 
 The rules follow Lucene's `ASCIIFoldingFilter` and `ArabicNormalizer`. Indic vowel signs and the virama are
 combining marks too, but they spell the word, so they stay.

@@ -294,7 +294,10 @@ def _typeset_formula(element: Any) -> Span | None:
 
 
 def _overline(spans: Iterable[Span]) -> Span:
-    """An overline means negation, a mean or a recurring decimal, and only a formula can show one."""
+    """Convert overlined text to a TeX formula, because Markdown has no overline.
+
+    The line must be kept: it can mean negation, a mean or a recurring decimal.
+    """
     tex = ""
     for span in spans:
         part = span.text.strip("$") if span.kind == "tex" else re.sub(r"([#$%&_{}])", r"\\\1", span.text)
@@ -335,7 +338,7 @@ def _blocks(nodes: Iterable[Block | Span], *parts: str) -> tuple[Block, ...]:
 
 
 def _paragraphs(spans: Iterable[Span]) -> Iterator[Block]:
-    """An empty line starts a new paragraph."""
+    """Group spans into paragraphs, starting a new one at each empty line."""
     lines: list[list[Span]] = [[]]
     for span in spans:
         if span.kind == "break":
@@ -348,7 +351,11 @@ def _paragraphs(spans: Iterable[Span]) -> Iterator[Block]:
 
 
 def _line(spans: list[Span]) -> list[Span]:
-    """Collapse spaces and give them only the marks of both neighbours, as `**` cannot end with a space."""
+    """Normalise one line's spans: collapse spaces, and merge neighbouring text of the same style.
+
+    A space keeps only the formatting that both of its neighbours have, because Markdown's `**bold**` cannot
+    end with a space.
+    """
     pieces: list[Span] = []
     gap = ""
     for span in spans:
@@ -414,7 +421,10 @@ def _list(element: Any, css: Css, children: Iterable[Block]) -> list[Block]:
 
 
 def _numbered_lists(element: Any, css: Css, items: list[Block]) -> Iterable[Block]:
-    """Markdown's lists count up by one, so a new list starts wherever the numbers do not."""
+    """Yield an HTML numbered list as one or more lists, split wherever the numbers do not rise by one.
+
+    A Markdown list cannot skip numbers.
+    """
     kind = element.get("type")
     style = element.xpath("string(li/@style)") + css.get("list-style-type", "")
     if numbering := re.search("(lower|upper)-(alpha|latin|roman)", style):
@@ -454,7 +464,10 @@ def _table(element: Any, children: tuple[Block, ...]) -> Iterable[Block]:
 
 
 def _rebuild_word_lists(root: Any) -> None:
-    """Word writes each list item as a paragraph that starts with its bullet or number."""
+    """Turn Word's list paragraphs into real `ul` and `ol` lists, in place.
+
+    Word writes each list item as a paragraph that starts with its bullet or number.
+    """
     stack: list[tuple[int, str, Any]] = []
     for paragraph in root.xpath("//p[contains(@style, 'mso-list')]"):
         match = re.search(r"mso-list:\s*(\w+)\s+level(\d)", paragraph.get("style"))
@@ -493,7 +506,7 @@ def _counts(element: Any, *names: str) -> tuple[tuple[str, str], ...]:
 
 
 def _watch_url(match: re.Match[str]) -> str:
-    """YouTube's embedded player does not play outside a page."""
+    """Rewrite a YouTube embed URL as a watch URL, because the embedded player works only inside a page."""
     return f"youtube.com/watch?v={match[1]}{'&' * match[0].endswith('?')}"
 
 

@@ -1,10 +1,10 @@
-"""The little CSS that carries meaning in pasted and exported HTML."""
+"""Reads the few CSS properties that carry meaning in pasted and imported HTML, such as bold text."""
 
 import re
 from typing import Any, Final, NamedTuple
 
 Css = dict[str, str]
-"""Lower-case values by property."""
+"""CSS declarations: the lower-case value of each property."""
 
 _TAG_MARKS: Final = {
     **dict.fromkeys(("b", "strong", "mark", "dt", "summary"), "b"),
@@ -108,7 +108,10 @@ def is_shaded(css: Css) -> bool:
 
 
 def _rgb(colour: str) -> tuple[int, ...]:
-    """Return () for no colour. Names are only told apart as white, grey or vivid."""
+    """Return a CSS colour as (red, green, blue), or () if it is none or transparent.
+
+    Named colours are only approximated: as white, as black for any grey, and otherwise as red.
+    """
     if _NO_COLOUR.fullmatch(colour):
         return ()
     if match := re.search(r"\b([0-9a-f]{6})\b|#([0-9a-f]{3})\b", colour):

@@ -58,14 +58,14 @@ _DELIMITERS: Final = {"b": "**", "i": "*", "s": "~~"}
 
 
 class Conversion(NamedTuple):
-    """`notes` are localised sentences, one for each thing that was lost or changed."""
+    """The Markdown that HTML was converted to, with a localised note for each thing lost or changed."""
 
     markdown: str
     notes: tuple[str, ...]
 
 
 def web_link(url: str) -> str | None:
-    """Keep the links that lead somewhere outside their original site."""
+    """Return `url` if it is an http, https or mailto link, which works anywhere, and otherwise None."""
     return url if url.lower().startswith(("http://", "https://", "mailto:")) else None
 
 
@@ -111,7 +111,11 @@ def image_suffix(data: bytes) -> str | None:
 
 
 def _keep_one_language(html: str, language: str, notes: list[str]) -> str:
-    """Of each run of translations, keep the one in `language`, or else the fallback or the first."""
+    """Reduce Moodle's multi-language markup to one language.
+
+    Of each group of translations, keep the one in `language`, or else the fallback ("other"), or else the
+    first.
+    """
     parts: list[tuple[str, dict[str, str]]] = []
     position = 0
     for match in _TRANSLATION.finditer(html):
@@ -137,7 +141,11 @@ def _mark_formulas(html: str) -> str:
 
 
 def _mark_formula(has_maths: bool, match: re.Match[str]) -> str:
-    """Single dollar signs are money or code, unless the document clearly has formulas."""
+    """Wrap matched TeX in a math span, and return any other match unchanged.
+
+    Text between single dollar signs is TeX only if the document clearly has formulas (`has_maths`). Otherwise
+    it is money or code.
+    """
     if match.lastgroup is None or (match.lastgroup == "inline_dollar" and not has_maths):
         return match[0]
     tags = re.compile(r"</?(?:br|span|p|div|font|strong|em)(?:\s[^<>]*=[^<>]*| ?/?)>")
@@ -157,7 +165,10 @@ def write_block(block: Block) -> str:
 
 
 def write_blocks(blocks: Sequence[Block], write: Callable[[Block], str] = write_block) -> str:
-    """Return the Markdown of a document. A numbered list after another is HTML, or they would merge."""
+    """Return the Markdown of a document.
+
+    A numbered list that directly follows another is written as HTML, because Markdown would merge the two.
+    """
     return "\n\n".join(
         block_html(block) if block.tag == previous.tag == "ol" else write(block)
         for previous, block in pairwise((Block(""), *blocks))
@@ -176,7 +187,12 @@ def _runs(spans: Sequence[Span]) -> Iterator[tuple[str, str, list[Span]]]:
 
 @dataclass(frozen=True)
 class _Notation:
-    """Guesses a block's Markdown, with or without escaping punctuation and using tags for emphasis."""
+    """One way of writing a block as Markdown. `write_block` tries several, and checks each result.
+
+    Attributes:
+        escapes: Whether punctuation is escaped.
+        tags: Whether emphasis is written with HTML tags instead of asterisks.
+    """
 
     escapes: bool = False
     tags: bool = False

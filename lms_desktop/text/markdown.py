@@ -38,9 +38,9 @@ TEX: Final = re.compile(
 )
 """A TeX formula with its delimiters. Pass a match to `read_tex`."""
 IMAGE_URL: Final = re.compile(r"image:[a-z2-7]{103}")
-"""A stored image: the hash of its manifest and then its key, in Base32."""
+"""Matches the URL of a stored image: its blob's manifest hash and its decryption key, in Base32."""
 ITEM_URL: Final = re.compile(r"item:([0-9]{1,19})")
-"""A link to the item of the reader's course that has this plan ID."""
+"""Matches a link to another item of the same course. The number is that item's permanent plan ID."""
 
 _WIDTH: Final = re.compile(r"\{width=([1-9][0-9]{0,3})(?:px)?\}")
 _SPOKEN: Final = re.compile(r'\{spoken="([^"\n]{0,5000})"\}')
@@ -173,7 +173,10 @@ def read_tex(match: re.Match[str]) -> str:
 
 
 def _as_entities(pattern: str, text: str) -> str:
-    """Escape characters without backslashes, which would turn brackets into TeX delimiters."""
+    """Replace the characters that match `pattern` with HTML entities.
+
+    Backslashes would not do, because a backslash before a bracket is a TeX delimiter.
+    """
     return re.sub(pattern, lambda char: f"&#{ord(char[0])};", text)
 
 
@@ -387,7 +390,7 @@ def _render_tag(_renderer: Any, tokens: Sequence[Token], index: int, *_rest: Any
 
 
 def _render_image(renderer: Any, tokens: Sequence[Token], index: int, *rest: Any) -> str:
-    """Keep escaped characters, code and formulas in the description. markdown-it-py drops them."""
+    """Render an image, keeping the escapes, code and formulas that markdown-it-py drops from alt text."""
     parts = (
         unescape(re.sub("<[^>]*>", "", child.content)) if child.type == "formula" else child.content
         for child in tokens[index].children or ()

@@ -1,4 +1,4 @@
-"""GitHub's tables, changed so that a row never loses text.
+"""Parses GitHub-style Markdown tables, with one change: a row never loses text.
 
 GitHub Flavored Markdown (section 4.10) ends a cell at every unescaped bar, even in `$|x|$`, and drops the
 cells that the header has no column for. A row that fits is read as on GitHub: `| $5 | 6$ |` is two prices.

@@ -17,7 +17,10 @@ from lms_desktop.text.mathml import FormulaError, parse_mathml
 PARSER_SCRIPTS: Final = ("mathjax/input.js", "formulas/parse.js")
 _MAX_MEMORY_BYTES: Final = 200 << 20
 _MAX_STACK_BYTES: Final = 6 << 20
-"""Of the 8 MiB that quickjs-ng 0.17 gives its thread. Its default allows 204 nested calls on Windows."""
+"""The JavaScript stack limit, within the 8 MiB that quickjs-ng 0.17 gives its thread.
+
+The default limit allows only 204 nested calls on Windows.
+"""
 _ESCAPE_OR_LAST_LINE_PERCENT: Final = re.compile(r"\\verb(.).*?\1|\\.|%(?!.*\n)")
 
 
@@ -52,7 +55,10 @@ def load_function(name: str, *scripts: str, **callbacks: Callable[[str], str]) -
 
 
 def read_reply(reply: str) -> str:
-    """Return the XML in a result of `attempt` in `formulas/parse.js`, or raise its `FormulaError`."""
+    """Return the XML in a JSON reply from MathJax. Raises `FormulaError` if the reply is a failure.
+
+    `attempt` in `resources/formulas/parse.js` writes these replies.
+    """
     result: dict[str, str] = json.loads(reply)
     if "xml" not in result:
         raise FormulaError(result["unknown"])

@@ -19,5 +19,5 @@ def token(tag: str, text: str, **attributes: str) -> str:
 
 
 def row(*children: str) -> str:
-    """Return any number of elements as one."""
+    """Combine MathML elements into one: an `mrow`, unless there is exactly one element."""
     return children[0] if len(children) == 1 else node("mrow", *children)

@@ -19,7 +19,10 @@ _COMMON_FORMS: Final = dict(zip("🗶🗴🗸🗷🗵🗹🞎🞏🞐🞟🙂", 
 
 
 def decode_symbols(text: str, font: str) -> str:
-    """Return what `text` shows in `font`, a name or a CSS list of names. Other fonts change nothing."""
+    """Convert text that is set in Symbol, Wingdings or Webdings to the Unicode characters that it shows.
+
+    `font` is a name or a CSS list of names. Text in any other font is returned unchanged.
+    """
     name = _FONT.match(font.partition(",")[0].strip("\"' ").lower())
     return text.translate(_mapping(name[0])) if name else text
 
@@ -39,7 +42,7 @@ def _mapping(font: str) -> dict[int, str]:
 
 
 def _common_form(symbol: str) -> str:
-    """Few fonts have the weights of arrows, ticks and boxes that Unicode added for Wingdings."""
+    """Replace a rare Unicode variant of an arrow, tick or box, which few fonts have, with the usual one."""
     if symbol > "\uffff" and (arrow := _HEAVY_ARROW.search(unicodedata.name(symbol, ""))):
         return unicodedata.lookup(f"{arrow[1]} ARROW")
     return _COMMON_FORMS.get(symbol, symbol)

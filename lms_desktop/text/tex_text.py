@@ -10,7 +10,7 @@ from lms_desktop.text.mathjax import parse_tex
 from lms_desktop.text.mathml import FormulaError
 
 ARROWS: Final = tuple("→⟶←⟵↔⟷⇌⇄⥂⥃")
-"""What is written above or below these is a condition, not a power."""
+"""Arrows, as in chemical reactions. Text above or below one is a condition, not an exponent or index."""
 _SCRIPTS: Final = {
     "^": dict(zip("0123456789+-−=()nix∘′″‴", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁼⁽⁾ⁿⁱˣ°′″‴", strict=True)),
     "_": dict(zip("0123456789+-−=()nix", "₀₁₂₃₄₅₆₇₈₉₊₋₋₌₍₎ₙᵢₓ", strict=True)),

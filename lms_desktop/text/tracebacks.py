@@ -92,7 +92,10 @@ class Traceback:
 
 
 def find_traceback(*texts: str) -> Traceback | None:
-    """Return the last error in the texts, or None. An error's name alone, in a question or code, is none."""
+    """Return the last Python or Java error that was pasted into the texts, or None.
+
+    A mere mention of an error's name, as in a question or an `except` clause, does not count.
+    """
     text = "\n".join(line for part in texts for line in part.splitlines())
     for error in reversed([*_ERROR.finditer(text)]):
         before = text[: error.start()]
