@@ -147,9 +147,7 @@ class ContentErasedError(OutdatedKeyError):
 
 
 class UntrustedKeyError(ClientError):
-    """A gateway supplied an encryption key that is not backed by the keys pinned for this device at
-    school.
-    """
+    """A gateway supplied an encryption key that this device's pinned staff keys do not authenticate."""
 
     def __init__(self) -> None:
         super().__init__(

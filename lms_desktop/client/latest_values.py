@@ -1,6 +1,11 @@
 """Write and read the replicated latest-value store, which holds autosaves and presence outside the log.
 
 Both work without a quorum. Callers encrypt what they store, because any machine can read a value.
+
+A value is identified by its topic (the kind of data), its subject (such as an assignment), its author and a
+slot, and only its highest version is kept. A version is the pair (takeover, counter): a writer counts its own
+saves, and raises the takeover number to replace another writer. A value is quarantined if it arrived after
+its signing key was replaced. It then counts only once someone confirms it.
 """
 
 import asyncio
@@ -182,7 +187,10 @@ async def read_replicas(
 
 
 async def _trusted_values(session: Session, candidates: list[ReceivedValue]) -> list[ReceivedValue]:
-    """Drop forged and erased values, and quarantine those of a replaced key that no storage node has."""
+    """Return the values without any that are forged or erased.
+
+    A value signed with a replaced key is marked as quarantined, unless a storage node already has it.
+    """
     keys = await _signing_keys(session, {received.value.author for received in candidates})
     erasures = {row.person: row for row in await session.query(list_last_erasures, tuple(keys))}
     trusted = []
@@ -204,7 +212,10 @@ async def _trusted_values(session: Session, candidates: list[ReceivedValue]) -> 
 
 
 def _newest_values(values: list[ReceivedValue]) -> list[ReceivedValue]:
-    """Keep the highest version of each key, unless it is quarantined and its own register is as new."""
+    """Return the highest version of each value, in ascending order of version.
+
+    A quarantined value is dropped if its slot also has a trusted value that is at least as new.
+    """
     newest: dict[ValueKey, ReceivedValue] = {}
     for received in sorted(values, key=lambda received: (received.value.version, received.witnessed)):
         newest[received.value.key] = received

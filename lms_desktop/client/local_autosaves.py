@@ -37,7 +37,7 @@ MAX_AUTOSAVE_BYTES = 4 << 20
 MAX_AUTOSAVES = 10_000
 MAX_DISCARDED = 20
 SAVE_DELAY_S = 0.25
-"""Counted from the first unsaved change, so that continuous typing is saved too."""
+"""How long `save_soon` delays a write. It counts from the first change, so continuous typing is saved too."""
 
 D = TypeVar("D", bound=Record)
 T = TypeVar("T")
@@ -66,7 +66,7 @@ class SavedForm(Record):
 
 @runtime_checkable
 class _MayBeSpare(Protocol):
-    """An autosave that a key reset can sometimes make unreadable without losing any work."""
+    """An autosave that can say whether losing it, as in a key reset, would lose any of the user's work."""
 
     @property
     def is_only_copy(self) -> bool:

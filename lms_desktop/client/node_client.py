@@ -63,7 +63,7 @@ SOCKET_OPTIONS = (
     (zmq.HANDSHAKE_IVL, 5_000),
     (zmq.RECONNECT_IVL, 60_000),
 )
-"""The socket is closed as soon as it disconnects.
+"""The options of the ZeroMQ socket. It never reconnects by itself, since it is closed on a disconnect.
 
 Heartbeats and a RECONNECT_IVL of -1 are avoided because either can crash libzmq 4.3.5.
 """

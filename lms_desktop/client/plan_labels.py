@@ -1,4 +1,4 @@
-"""What a row of the plan says about its item."""
+"""The icons, details and status badges of the items in a course's plan (its ordered list of content)."""
 
 from __future__ import annotations
 

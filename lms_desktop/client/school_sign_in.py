@@ -30,11 +30,14 @@ from lms_desktop.wire import Hash, Record, WireError, decode, encode
 
 RENEW_AFTER_DAYS: Final = 30
 MAX_HOME_FOLDERS: Final = 3
-"""Per student. Home folders that do not roam would otherwise use up their devices."""
+"""How many home folders can be linked to one student.
+
+Without roaming profiles each computer has its own folder, which would use up the student's device limit.
+"""
 
 
 class DeviceFile(Record):
-    """The content of the file in the home folder."""
+    """The device secret that is stored in a student's home folder, and that unlocks their keys."""
 
     secret: Hash
 

@@ -34,7 +34,10 @@ from lms_desktop.wire import InvalidDataError, WireError, decode, encode
 WORKSPACE_TOPIC: Final = "workspace"
 TYPED_ANSWER_TOPIC: Final = "typed-answer"
 _RELEASED_SLOT_TTL_S: Final = 30 * 86_400
-"""Outlasts the workstations' spare copies, which would otherwise fill the slot again."""
+"""How long the tombstone of a freed slot is kept.
+
+It must outlast workstations' copies of the old value, which would otherwise fill the slot again.
+"""
 _EMPTY_TTL_S: Final = KEEP_TTL_S - 86_400
 
 V = TypeVar("V", bound=ItemPlaintext)
@@ -59,7 +62,10 @@ async def encrypt_value(session: Session, row: AssignmentRow, content: ItemPlain
 
 
 class AutosaveSlot:
-    """The register in which one sign-in saves one piece of work, so that it overwrites no other's."""
+    """The slot of the latest-value store in which one sign-in autosaves one piece of work.
+
+    Each sign-in has its own slot, so it never overwrites what was saved on another computer.
+    """
 
     def __init__(self, session: Session) -> None:
         self._session = session
@@ -129,7 +135,7 @@ async def release_slot(session: Session, value: LatestValue) -> None:
 
 @dataclass(frozen=True, slots=True)
 class SavedValues(Generic[V]):
-    """The result of `read_saved`.
+    """The decrypted autosaves that `read_saved` found for an assignment, and what it could not read.
 
     Attributes:
         quarantined: Saves that a replaced key signed, and that count only once their student confirms them.
@@ -226,7 +232,9 @@ async def list_quarantined_saves(session: Session, student: int, topics: Iterabl
 
 
 async def find_keys_to_restore(session: Session, course: int, student: int, key: int) -> RestoredKeys | None:
-    """As staff, return the record that opens a student's work from before their key version `key`.
+    """Return the keys of a student's autosaves from before their passphrase was reset (staff only).
+
+    `key` is the version of the student's current key pair. Saving the result lets them read that work again.
 
     Returns:
         None if the student already has the key of every reachable value.

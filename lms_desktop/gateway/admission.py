@@ -1,4 +1,7 @@
-"""Decides who may be connected, from a copy of the few facts needed, so strangers cost the node nothing."""
+"""Decides which devices may be connected to the gateway.
+
+The decision uses a cache of a few facts from the ledger, so unauthenticated visitors cost the node nothing.
+"""
 
 import asyncio
 import time
@@ -23,7 +26,9 @@ _EXAMS = int(Changes.QUIZZES | Changes.ASSIGNMENTS)
 
 
 class Admission:
-    """Call `invalidate` for each change to the ledger, and `refresh` before relying on anything else.
+    """Caches the settings, paired devices, enrolments and running exams that decide who may connect.
+
+    Call `invalidate` for each change to the ledger, and `refresh` before using the cache.
 
     Attributes:
         origin: The gateway's public URL, or "" unless home access is on and this machine is designated.

@@ -19,7 +19,7 @@ from lms_desktop.wire import InvalidDataError, WireError, decode
 
 CONTROL_FRAME_INTERVAL_S: Final = 0.1
 BYTES_PER_CALL: Final = 256 << 10
-"""A longer message counts as several calls."""
+"""For rate limiting, a message longer than this counts as several calls."""
 MAX_WHOLE_REPLY_BYTES: Final = 2 * PIECE_BYTES
 
 

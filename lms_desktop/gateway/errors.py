@@ -28,7 +28,7 @@ _EXPLAINED_CODES = {
     "no_quorum",
     "rejected",
 }
-"""The node's other messages may name computers or folders."""
+"""The node's error codes whose messages are passed on to devices. Others may name computers or folders."""
 
 log = logging.getLogger(__name__)
 

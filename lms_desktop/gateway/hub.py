@@ -30,7 +30,7 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.wire import InvalidDataError, decode, encode
 
 HEARTBEAT_S: Final = 50.0
-"""Shorter than the idle timeout of common proxies."""
+"""The interval between WebSocket pings. It is shorter than the idle timeout of common proxies."""
 CLOSE_TIMEOUT_S: Final = 2.0
 MIN_REVIEW_INTERVAL_S: Final = 0.25
 MAX_REVIEW_INTERVAL_S: Final = 30.0
@@ -103,7 +103,11 @@ class Hub:
 
     @contextlib.contextmanager
     def _as_stranger(self, transport: asyncio.Transport, address: str) -> Iterator[None]:
-        """When full, drop the oldest handshake of the address that has most, so a flood evicts itself."""
+        """Count a connection as unauthenticated for the duration of its handshake.
+
+        Over the limit, the oldest handshake of the address with the most is dropped, so a flood evicts
+        itself.
+        """
         self._strangers[transport] = address
         if len(self._strangers) > self._limits.handshakes:
             ((busiest, _count),) = Counter(self._strangers.values()).most_common(1)
@@ -181,7 +185,10 @@ class Hub:
         protocol: int,
         requests: StudentRequests,
     ) -> None:
-        """Beyond a student's limit, their oldest connection, which is probably dead, makes way."""
+        """Serve a signed-in device until its connection ends.
+
+        If the student has too many connections, their oldest is closed, because it is probably dead.
+        """
         connections = self._connections.setdefault(requests.student, [])
         if len(connections) >= 2 * self._limits.connections_per_student:  # the ended ones are still draining
             return

@@ -16,14 +16,14 @@ MAX_FRAME_BYTES: Final = MAX_CHUNK_BYTES + 1024
 
 
 class Rate(NamedTuple):
-    """Allows ``amount`` at once, and as much again in every ``period_s``."""
+    """A token bucket's rate: a burst of up to ``amount``, which refills over ``period_s`` seconds."""
 
     amount: int
     period_s: float
 
 
 class GatewayLimits(NamedTuple):
-    """Rates are per student, over all their devices, unless stated otherwise.
+    """The gateway's limits. Rates are per student, over all their devices, unless stated otherwise.
 
     Attributes:
         calls: Further calls are delayed, as are those over `query_ms` of the node's time.

@@ -89,7 +89,7 @@ MAX_ARGUMENT_BYTES: Final = 256 << 10
 MIN_UPLOAD_COST: Final = 64 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
 PIECE_REFUND: Final = 0.75
-"""Of a call. A piece that stays in memory costs the node nothing."""
+"""The fraction of a call's rate-limit cost that is refunded for a file piece that never reaches the node."""
 
 
 class Bulkhead(Enum):
@@ -106,7 +106,7 @@ class Bulkhead(Enum):
 
 
 class Upstream:
-    """The node, as all students share it."""
+    """The gateway's connection to the local node, with the concurrency limits that all students share."""
 
     def __init__(self, node: Link) -> None:
         self.node = node
@@ -119,7 +119,10 @@ def redact_status(status: local.NodeStatus) -> local.NodeStatus:
 
 
 def _is_remote_command(envelope: Envelope) -> bool:
-    """Of their own records, students write only regrade requests at home. Those have no files."""
+    """Return whether a student may send this command through the gateway.
+
+    The only record type that they may save is a regrade request, without files.
+    """
     if envelope.kind != OwnRecordSave.KIND:
         return envelope.kind in COMMANDS
     save = decode(OwnRecordSave, envelope.body)
@@ -128,7 +131,10 @@ def _is_remote_command(envelope: Envelope) -> bool:
 
 @contextlib.contextmanager
 def _spending(quota: TokenBucket, cost: int) -> Iterator[None]:
-    """Refund what the node rejects, so that retries while its disk is full do not use up a quota."""
+    """Charge `cost` to a quota for a `with` block. Raises `RefusedError` if the quota is used up.
+
+    The cost is refunded if the node refuses, so that retries while its disk is full do not use up the quota.
+    """
     require(quota.take(cost), Refusal.QUOTA)
     try:
         yield
@@ -266,7 +272,10 @@ class StudentRequests:
     # --- Writes ---
 
     async def _submit(self, request: local.Submit) -> local.OutboxItem:
-        """The node verifies the signature. It answers a retry with the item that it already has."""
+        """Check that the student may send a signed command, charge their quota and relay it to the node.
+
+        The node verifies the signature. A retry costs no quota, and returns the existing outbox item.
+        """
         envelope = Envelope.parse(request.envelope)
         require(envelope.author == self.student and _is_remote_command(envelope))
         key = envelope.author, envelope.client_session, envelope.seq
@@ -284,10 +293,13 @@ class StudentRequests:
             return await self._call(request)
 
     async def _check_submission(self, envelope: Envelope, digest: bytes | None) -> None:
-        """Submitting makes the assignment and the blob readable, so the student must already have both.
+        """Refuse a submission unless the student can see its assignment and has uploaded all its chunks.
 
-        It must also be able to commit without the student's help. Otherwise they could get arrival times for
-        several answers, and release one of them after the due date. The node checks which machine it names.
+        Submitting grants read access to the assignment and the blob, so the student must already have both.
+
+        The command must also be able to commit without the student's help. Otherwise they could get arrival
+        times for several answers, and release one of them after the due date. The node checks which machine
+        it names.
         """
         command = decode(Submission, envelope.body)
         require(envelope.seq == 0)
@@ -318,7 +330,10 @@ class StudentRequests:
         self.calls.charge(-PIECE_REFUND)
 
     async def _put_chunk(self, request: local.PutChunk) -> None:
-        """Sending a chunk again is free. The node's disk reserve is left to the lab."""
+        """Relay an uploaded chunk to the node, and charge it to the student's quota unless it is a repeat.
+
+        The chunk may not use the node's reserve of disk space, which is kept for work in the lab.
+        """
         data = self._incoming.take(request.digest) + request.data
         is_repeated = request.digest in self._uploaded_chunks
         if is_repeated and chunk_hash(data) != request.digest:  # only the last piece, after a lost reply
@@ -328,7 +343,10 @@ class StudentRequests:
         self._uploaded_chunks[request.digest] = None
 
     async def _put_manifest(self, request: local.PutManifest) -> tuple[bytes, ...]:
-        """Chunks that others uploaded count as missing, so knowing a hash reveals and grants nothing."""
+        """Store a blob's manifest, and return the hashes of the chunks that the student must still upload.
+
+        Chunks that only others have uploaded count as missing, so knowing a hash reveals and grants nothing.
+        """
         manifest = Manifest.decode(request.manifest)
         with _spending(self._upload_bytes, MIN_UPLOAD_COST):
             missing = await self._call(request, Bulkhead.UPLOAD)
@@ -357,7 +375,10 @@ class StudentRequests:
         return data
 
     async def _fetch_piece(self, request: FetchPiece) -> ChunkPiece:
-        """Access is checked for the first piece, and for any that is no longer in memory."""
+        """Return one piece of a chunk that the student is downloading.
+
+        The chunk is fetched and access is checked for the first piece, and again if it is no longer buffered.
+        """
         digest = request.digest
         if request.index and self._outgoing.get(digest):
             self.calls.charge(-PIECE_REFUND)
@@ -374,7 +395,10 @@ class StudentRequests:
     # --- Tutor. Messages pass through in plaintext, and must never be logged. ---
 
     async def _get_own_command(self, request: local.GetCommand) -> bytes | None:
-        """Every log entry but the student's own texts, such as messages, looks like an erased one."""
+        """Return a command from the log if it is one of the student's own texts, such as a message.
+
+        Any other entry gives None, exactly as an erased entry does.
+        """
         require(self._download_bytes.take(0), Refusal.QUOTA)
         raw = await self._call(request)
         if raw is None:
@@ -416,7 +440,10 @@ class StudentRequests:
 
 
 def _is_readable(envelope: Envelope) -> bool:
-    """Of a student's records only regrade requests are, because others may have to stay at school."""
+    """Return whether a student may read back their own command of this kind through the gateway.
+
+    Among saved records only regrade requests qualify, because other records may have to stay at school.
+    """
     if envelope.kind == OwnRecordSave.KIND:
         with contextlib.suppress(WireError):
             return decode(OwnRecordSave, envelope.body).type == RegradeRequest.TYPE

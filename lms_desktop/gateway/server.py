@@ -74,7 +74,10 @@ def client_address(peer: str, forwarded: Iterable[str], proxies: Proxies = ()) -
 
 
 def _without_port(entry: str) -> str:
-    """Some proxies write "192.0.2.1:4711" or "[2001:db8::1]:4711", as in RFC 7239, section 6."""
+    """Return the address in an X-Forwarded-For entry, without any port.
+
+    Some proxies write "192.0.2.1:4711" or "[2001:db8::1]:4711", as in RFC 7239, section 6.
+    """
     if entry.startswith("["):
         return entry[1:].partition("]")[0]
     return entry.partition(":")[0] if entry.count(":") == 1 else entry
@@ -137,7 +140,10 @@ def _create_app(hub: Hub, files: dict[str, _SiteFile], guard: Middleware) -> web
         return web.FileResponse(file.path, headers={hdrs.CONTENT_TYPE: content_type})
 
     async def refund_unsent(http: web.Request, response: web.StreamResponse) -> None:
-        """A compressed copy, a range or "not modified" is shorter than the file."""
+        """Refund the bytes that were reserved for a file but will not be sent.
+
+        A compressed copy, a range or a "not modified" response is shorter than the whole file.
+        """
         if reserved := http.pop(_RESERVED_BYTES, 0):
             has_left = http.transport is None  # as after reloading a page that was waiting for the budget
             sent = 0 if has_left or http.method == hdrs.METH_HEAD else response.content_length or 0

@@ -34,7 +34,7 @@ from lms_desktop.text.mathjax import PARSER_SCRIPTS
 WEB_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", "web")
 """Holds the downloaded assets, the cache of `Precompiler` and the site."""
 SITE_VARIABLE: Final = "LMS_DESKTOP_WEB_SITE"
-"""Names a finished site to use, as when the Windows installer is built under Wine."""
+"""The environment variable that names a prebuilt site, as when the Windows installer is built under Wine."""
 
 _PACKAGE: Final = Path(__file__).parents[1]
 _LAB_ONLY: Final = re.compile(r"(_resources|backup|cli|demo|doctor|gateway|import_export|node|tutor|views)/")
@@ -49,11 +49,14 @@ _MESSAGES: Final = {
     "outdated": N_("Last updated {when}."),
     "now": N_("just now"),
 }
-"""What the page must be able to say without Python."""
+"""The messages that the page's JavaScript shows before Python has started, or if it cannot start."""
 _MIN_COMPRESSED_BYTES: Final = 50_000
 _STDLIB: Final = "vendor/python_stdlib.zip"
 _PROGRAM: Final = "from lms_desktop.web.browser import preload; preload('fr'); import webvtt"
-"""Imports what every visit needs, also with a catalogue, and the library for subtitles."""
+"""The program that is run to find which modules to precompile.
+
+It imports what every visit needs, what a translated page needs, and the library for subtitles.
+"""
 _NEVER_IMPORTED_LATER: Final = re.compile(
     r"python/(lms_desktop|babel/messages"
     r"|_pyrepl|argparse|bdb|cmd|compileall|configparser|doctest|email|ftplib|http|imaplib|mailbox"
@@ -61,7 +64,10 @@ _NEVER_IMPORTED_LATER: Final = re.compile(
     r"|smtplib|socketserver|sqlite3|tabnanny|tarfile|timeit|tomllib|trace|unittest|wave|wsgiref"
     r"|xml/dom|xml/sax|xmlrpc|zipapp|_pydatetime|_pyio)(/.*)?\.py"
 )
-"""Left out unless `_PROGRAM` imports them. Others stay as sources, since Python may import them on demand."""
+"""Matches the modules that are left out of the site unless `_PROGRAM` imports them.
+
+Other modules that it does not import are included as source, since Python may import them on demand.
+"""
 
 
 def content_security_policy(gateway_url: str = "") -> str:

@@ -28,9 +28,9 @@ from lms_desktop.web.uploads import UploadQueue
 from lms_desktop.wire import Hash, Record, WireError, decode, encode
 
 REFRESH_INTERVAL_S: Final = 60.0
-"""Between checks of the connection, and of what other tabs have done."""
+"""The interval between checks of the connection, and of what other tabs have changed in storage."""
 PAIRING_RETRY_S: Final = 5.0
-"""Between attempts to use a pairing link during an outage."""
+"""The interval between attempts to use a pairing link while the school cannot be reached."""
 CHANGE_DELAY_S: Final = 0.2
 """Changes within this time are announced together."""
 _DEVICE_KEY: Final = "device"
@@ -47,7 +47,10 @@ class PairedDevice(Record):
 
 @dataclass(frozen=True, slots=True)
 class DeviceStatus:
-    """The state of the connection, with an explanation. If online, `message` says why a link was ignored."""
+    """The state of the connection to the school, with an explanation for the student.
+
+    While online, `message` can only say why a pairing link was ignored.
+    """
 
     state: Literal["connecting", "online", "offline", "unpaired", "refused"]
     message: str = ""
@@ -82,7 +85,7 @@ class App:
         """When each reply in a discussion was last shown as unread, in monotonic seconds."""
         self.photos = photos
         self.scans: dict[bytes, bytes] = {}
-        """The latest pages of scripts, by manifest. They are never written to the device's storage."""
+        """Recently viewed scans of paper tests, by manifest hash. They are never stored on the device."""
         self.scan_lock = asyncio.Lock()
         self.selections = SelectionStore(
             storage, folder, self._owner, self.uploads, photos, lambda: self.emit("uploads")
@@ -198,7 +201,10 @@ class App:
         await self._storage.write({f"{await self._owner()}sending/{name}": attempt})
 
     async def _owner(self) -> str:
-        """Prefer this tab's student, since another tab may have paired the browser with somebody else."""
+        """Return the prefix of the current student's keys in the device's storage.
+
+        This tab's session is preferred, since another tab may have paired the browser with somebody else.
+        """
         if self._session is None:
             with contextlib.suppress(SignInError):
                 if owner := (await self._read_device()).owner:
@@ -229,7 +235,10 @@ class App:
             self._attempted.set()
 
     async def _pair(self) -> None:
-        """Use the pairing link, unless the device is paired: anyone can send a link to their own account."""
+        """Pair the device with the pending link, unless it is already paired.
+
+        Anyone can send the student a link to their own account, so a link never replaces a working pairing.
+        """
         self._pairing_error = None
         try:
             session = await self._connect()
@@ -338,7 +347,7 @@ class App:
 
 
 def unexpected_error() -> ClientError:
-    """Build the error that stands in for a bug."""
+    """Build the general error that the student sees when an unexpected exception occurs."""
     return ClientError(_("Something went wrong."), hint=_("Reload the page. Your unsent work is kept."))
 
 

@@ -178,7 +178,7 @@ class PageBridge:
 
 
 def preload(language: str = "en") -> None:
-    """Do ahead of time what is the same on every visit in a language, for worker.js to take a snapshot.
+    """Import modules and warm caches for a language, so that worker.js can snapshot Python's memory.
 
     Neither this nor any import may use JavaScript objects, the clock or random numbers.
     """
@@ -216,7 +216,7 @@ def _with_nulls(value: object) -> object:
 
 
 async def _from_js(value: Any) -> Any:
-    """Convert nulls and read `File` objects."""
+    """Convert a value from JavaScript recursively: null becomes None, and each `File` is read."""
     match value:
         case dict():
             return {key: await _from_js(item) for key, item in value.items()}
@@ -230,7 +230,7 @@ async def _from_js(value: Any) -> Any:
 
 
 def _check_file_sizes(values: list[Any]) -> None:
-    """Refuse a long video before it is read into memory."""
+    """Raise `InvalidInputError` if chosen files exceed the submission limit, before they are read."""
     check_size(sum(value.size for value in values if isinstance(value, JsProxy)), MAX_SUBMISSION_BYTES)
 
 

@@ -89,12 +89,18 @@ def call(name: str, /, **args: object) -> dict[str, object]:
 
 
 def part(name: str, /, *refresh: str, **args: object) -> Element:
-    """Return a placeholder that loads by itself, and so also refreshes while its screen cannot."""
+    """Return a placeholder that the page fills by calling the function `name` with `args`.
+
+    The call is repeated on each event in `refresh`, even while the surrounding screen cannot be reloaded.
+    """
     return h("div.part", part=call(name, **args) | {"refresh": refresh})
 
 
 def storable(element: Element | None) -> Element | None:
-    """Let the device keep an element between visits. It must hold no grade, feedback, message or report."""
+    """Mark an element as safe to store on the device for offline use, and return it.
+
+    The element must contain no grade, feedback, message or report card.
+    """
     if element is not None:
         element.attrs[STORED_COPY] = True
     return element
@@ -195,7 +201,10 @@ def disclosure(summary: str, *content: Content) -> Element:
 
 
 def text_field(label: str, name: str, autosave: str, value: str, /, **attrs: object) -> Element:
-    """Build a field that saves itself as `autosave`, its element ID. `value` is only the initial text."""
+    """Build a text area that is autosaved on the device under the name `autosave`.
+
+    That name is also the element's ID. `value` is only the initial text.
+    """
     attrs = {"input": call("shell.save_autosave", name=autosave)} | attrs
     area = h("textarea", id=autosave, name=name, value=value, dir="auto", **attrs)
     return h("label.field", h("span", label), area)

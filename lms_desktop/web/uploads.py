@@ -86,9 +86,9 @@ class UploadStage(IntEnum):
     """The student has not pressed Submit. Only release 0.1.0 stored this; see `selections`."""
     QUEUED = 1
     DELIVERED = 2
-    """It is in the outbox of the gateway's node."""
+    """The submission has reached the school, and is in the outbox of the gateway's node."""
     FAILED = 3
-    """It is sent again only if the student asks."""
+    """Sending has failed, and is tried again only if the student asks."""
 
 
 class StoredUpload(Record):
@@ -106,7 +106,7 @@ class StoredUpload(Record):
 
 @dataclass(frozen=True, slots=True)
 class UploadStatus:
-    """Work that is not submitted.
+    """The status to display for work on this device that has not reached the school.
 
     Attributes:
         held: It is only a selection of files.
@@ -186,7 +186,11 @@ class UploadQueue:
         return upload_id
 
     async def save_erasure_stamp(self, session: Session) -> None:
-        """Call it once for each pairing, since an erasure ends it. Work queued before that is rejected."""
+        """Store the log index of the newest known erasure, with which later uploads are stamped.
+
+        Once per pairing is enough, because erasing a student's data ends their pairings. Work that was queued
+        before the erasure then has an older stamp, and is rejected.
+        """
         await self._storage.write({f"{await self._owner()}stamp": b"%d" % await session.erasure_stamp()})
 
     async def _stamp(self, upload_id: str) -> dict[str, bytes | None]:
@@ -302,7 +306,10 @@ class UploadQueue:
             self._emit("uploads")
 
     async def _fail(self, session: Session, upload_id: str, error: ClientError) -> None:
-        """Stop sending work that the ledger has not seen. Without a connection, it stays queued instead."""
+        """Mark an upload as failed, and report to the school that it could not be sent.
+
+        If the report cannot be sent either, this raises and the upload stays queued.
+        """
         if (upload := await self._load(upload_id)) is not None:
             await report_unsent_work(session, upload.assignment, await _queue_time(session, upload))
             await self._update(upload_id, stage=UploadStage.FAILED, error=str(error))
@@ -341,7 +348,10 @@ class UploadQueue:
             await self._update(upload_id, stage=UploadStage.DELIVERED)
 
     async def _is_newer_waiting(self, session: Session, upload: StoredUpload, queued_ms: int) -> bool:
-        """Return whether a newer version is at the gateway. This device's own are ordered by its clock."""
+        """Return whether a newer submission to the same assignment is waiting at the gateway.
+
+        Uploads from this device are compared by its own clock, and others by cluster time.
+        """
         uploads = (await self._load_all()).values()
         not_newer = {each.client_session for each in uploads if each.queued_ms <= upload.queued_ms}
         return any(
@@ -420,7 +430,11 @@ class UploadQueue:
             await self._storage.write({**dict.fromkeys(kept[: 1 - MAX_ARRIVALS]), key: encode(receipt)})
 
     async def _settle(self, upload_id: str, upload: StoredUpload, code: int) -> None:
-        """Apply the ledger's outcome. A rejection uses up the command ID; every tab derives the same next."""
+        """Delete an upload that was accepted. Mark a rejected one as failed, or resend it after a key reset.
+
+        A rejection uses up the command ID. The next ID is a hash of the last, so that every tab derives the
+        same.
+        """
         client_session = hashlib.sha256(upload.client_session).digest()[:CLIENT_SESSION_BYTES]
         if code == Outcome.BAD_SIGNATURE:  # The student's keys were reset while it waited.
             await self._update(upload_id, stage=UploadStage.QUEUED, client_session=client_session)
@@ -505,7 +519,10 @@ def _describe(upload_id: str, upload: StoredUpload, delivery: _Delivery) -> Uplo
 
 
 async def _queue_time(session: Session, upload: StoredUpload) -> int:
-    """Return cluster time. Only the upload's age is taken from the device, whose clock may be wrong."""
+    """Return when an upload was queued, in cluster time (Unix ms).
+
+    Only the upload's age is taken from the device, whose clock may be wrong.
+    """
     return max(0, await session.now_ms() - max(0, _now_ms() - upload.queued_ms))
 
 

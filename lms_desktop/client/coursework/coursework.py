@@ -68,9 +68,7 @@ class Coursework:
 
     @property
     def stable_id(self) -> int:
-        """The ID under which the item's rubric, tests and category are stored. It survives edits of a
-        draft.
-        """
+        """The ID under which the item's rubric, tests and category are stored. Edits never change it."""
         return self.row.stable_id if self.row else self.draft.row.stable_id if self.draft else self.plan_id
 
     @property

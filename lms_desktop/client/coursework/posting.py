@@ -344,9 +344,7 @@ async def _copy_rule(session: Session, source: Coursework, copy: Coursework, off
 
 
 async def _find_posted_term(session: Session, course: int, chosen: int, offset: timedelta) -> int | None:
-    """Return the ID of the term that `chosen` becomes after `offset`, or None if the course lacks
-    that term.
-    """
+    """Return the term that `chosen` becomes after `offset`, or None if the course lacks that term."""
     term = shift_term(await load_terms(session), chosen, offset.days)
     book = (await GradebookLoader.open(session, course)).book
     return term if term in book.term_members else None

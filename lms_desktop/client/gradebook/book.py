@@ -51,9 +51,7 @@ class GradeItem:
 
     @property
     def id(self) -> int:
-        """The column's ID: an assignment's stable ID, or the record slot of grades that are entered
-        by hand.
-        """
+        """The column's ID: an assignment's stable ID, or the record slot of grades entered by hand."""
         return self.rule.item
 
     @property
@@ -75,9 +73,7 @@ class GradeItem:
         return deadlines.to_local(self.assignment.content.due, self.assignment.content.zone).date()
 
     def find_term(self, terms: Sequence[SchoolTerm]) -> SchoolTerm | None:
-        """Return the term in which the item counts: the one that staff chose, or else that of its due
-        date.
-        """
+        """Return the item's term: the one that staff chose, or else the one in which the item is due."""
         if self.rule.term is not None:
             return next((term for term in terms if term.id == self.rule.term), None)
         day = self.due_day

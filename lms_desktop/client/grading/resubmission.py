@@ -67,9 +67,7 @@ async def return_for_resubmission(
 
 
 async def withdraw_resubmission(session: Session, *, row: GradingRow) -> None:
-    """Withdraw a request to resubmit, and any quiz attempt that it granted. Raises like
-    `set_resubmission`.
-    """
+    """Withdraw a request to resubmit, and any quiz attempt it granted. Raises like `set_resubmission`."""
     for quiz in await session.query(get_quiz, row.assignment):
         await grant_attempt(session, quiz, row.student, granted=False)
     await set_resubmission(session, assignment=row.assignment, student=row.student, submission=None)

@@ -503,9 +503,7 @@ def _settings(scheme: GradingScheme) -> GradingScheme:
 
 
 def _fit_questions(model: CourseModel, rules_version: int) -> CourseModel:
-    """Return the model without the question settings that `rules_version` lacks, with a note for each
-    loss.
-    """
+    """Return the model without the question settings that `rules_version` lacks, noting each loss."""
     questions = []
     for question in model.questions:
         item, lost = fit_to_school(question.item, rules_version)

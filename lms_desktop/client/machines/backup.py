@@ -18,7 +18,7 @@ from lms_desktop.protocol.local import (
 )
 
 LIST_TIMEOUT_S: Final = 60.0
-"""Allows for a network share that has to wake up."""
+"""The timeout for listing backups. It is long because a network share may have to wake up."""
 
 
 def format_backup_warning(state: BackupState) -> str:

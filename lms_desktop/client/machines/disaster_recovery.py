@@ -12,7 +12,7 @@ from lms_desktop.school.people.people import Role
 from lms_desktop.trust.genesis import FirstMachine
 
 MAX_LISTED_MACHINES = 3
-"""How many machines with longer logs are named. The first has everything that the others have."""
+"""How many of the machines with a longer log than this one are named in the warning."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -94,7 +94,7 @@ class MachinesOverview:
 
     @property
     def snapshot_warning(self) -> str:
-        """Says what to do about snapshots that have grown large for guests. Empty until then."""
+        """A warning, with its remedy, that the snapshots from which guests start are too large, or ""."""
         alarm = Alarm.SNAPSHOTS_LARGE
         if not any(alarm in row.storage_alarms for row in self.members):
             return ""

@@ -14,7 +14,7 @@ MAX_NAMES = 12
 
 @dataclass(frozen=True, slots=True)
 class UpdateProgress:
-    """The rules version in force, and the newest one that each machine and guest room supports."""
+    """The rules version in force, and the newest that each machine and room of guest computers supports."""
 
     rules_version: int = 1
     support: tuple[RulesSupportRow, ...] = ()
@@ -26,17 +26,17 @@ class UpdateProgress:
 
     @property
     def holding_back(self) -> tuple[RulesSupportRow, ...]:
-        """Those that lack the next rules version, if another machine has it."""
+        """The machines and guest rooms that delay an upgrade, because they lack the next rules version."""
         return tuple(row for row in self.support if row.rules <= self.rules_version < self.newest)
 
     @property
     def stopped(self) -> tuple[RulesSupportRow, ...]:
-        """Those that lack the version in force, and so cannot sync."""
+        """The machines and guest rooms that cannot sync, because they lack the rules version in force."""
         return tuple(row for row in self.support if row.rules < self.rules_version)
 
     @property
     def can_force(self) -> bool:
-        """Whether every storage node has the next version. The school cannot run without them."""
+        """Whether the next rules version can be activated now, because every storage node supports it."""
         return self.rules_version < self.newest and not any(row.storage_node for row in self.holding_back)
 
 

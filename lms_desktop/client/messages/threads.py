@@ -204,7 +204,7 @@ async def load_thread(session: Session, *, question: int) -> MessageThread:
 
 
 def unread_items(thread: MessageThread) -> list[int]:
-    """Return what to pass to `mark_read` once a student sees a thread.
+    """Return the IDs of the posts to pass to `mark_read` once a student has seen a thread.
 
     A message that awaits rewrapping after a passphrase reset stays unread, and so do those after it.
     """

@@ -33,7 +33,7 @@ from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation
 
 MAX_CONCURRENT_REQUESTS = 64
 BATCH_SIZE = 500
-"""Invitations in flight. The outbox limits each author's pending commands."""
+"""How many invitations are sent at a time, because the outbox limits each author's pending commands."""
 POLL_INTERVAL_S = 0.2
 USERNAME_TAKEN = N_("This username is already in use. Choose another.")
 ROLE_LABELS = {

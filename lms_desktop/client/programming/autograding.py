@@ -19,16 +19,18 @@ from lms_desktop.sandbox.autograder import CaseResult, CaseStatus, score, score_
 from lms_desktop.school.submissions.submissions import SubmissionRow
 
 _COMMENT_CHARS = 60
-"""Comments are padded, because nodes can see their length."""
+"""The length to which comments on test scores are padded, because nodes can see their length."""
 
 
 class AutogradeState(Enum):
-    """What became of a student's results."""
+    """Whether a student's test results were saved in their draft grade and, if not, why."""
 
     SAVED = auto()
     MANUAL = auto()
     KEPT = auto()
-    """This submission already has another automatic score, or the grade of an earlier version stays."""
+    """Not saved: the submission has a different automatic score, or an earlier version's grade still
+    counts.
+    """
     EDITED = auto()
     """A grader entered a different score for this submission. It is never replaced."""
     NOT_SAVED = auto()
@@ -47,7 +49,10 @@ class AutogradeLine:
 async def autograde_student(
     session: Session, runner: ProgramRunner, row: GradingRow, rubric: Rubric
 ) -> AutogradeLine:
-    """Test a student's submission and save the scores. Raises only if nobody can be graded."""
+    """Test a student's submission, and save the scores in their draft grade.
+
+    A problem with this one student is returned in the result. Only errors that affect everyone are raised.
+    """
     version = row.version_to_grade
     if version is None:
         return AutogradeLine(row, AutogradeState.MANUAL, problem=_("The grade is for no submission."))
@@ -146,7 +151,10 @@ def _compare_scores(grade: GradeContent, results: Sequence[CaseResult], rubric: 
 
 
 def _is_staff_decision(row: GradingRow, version: SubmissionRow) -> bool:
-    """Return whether counting `version` could add a late deduction, or would overrule an earlier choice."""
+    """Return whether only staff, not the autograder, may make `version` the submission that counts.
+
+    That is so if it is late, and could add a deduction, or if staff have already declined a newer version.
+    """
     return version.is_late or row.saved_choice.declined is not None
 
 

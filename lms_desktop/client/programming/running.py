@@ -72,7 +72,7 @@ class ProgramRunner:
         return result.outcome
 
     def send(self, line: str) -> None:
-        """Send a line with its line ending, or "" to end the input."""
+        """Send a line, with its line ending, to the running program's input. "" ends the input."""
         self._sandbox.lines.put(line)
 
     async def _call(self, work: Callable[[], T]) -> T:

@@ -100,9 +100,10 @@ async def has_suite(session: Session, *, course: int, assignment: int) -> bool:
 
 
 def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rubric:
-    """Give the visible and the hidden tests one criterion each, if they are worth points.
+    """Return the rubric with a criterion for the visible tests and one for the hidden tests.
 
-    They share the assignment's points that the other criteria leave. If none are left, they are not scaled.
+    A criterion is left out if its tests are worth nothing. The two share whatever points of the assignment
+    the other criteria leave. If none are left, each test counts with its own points.
     """
     criteria = {criterion.id: criterion for criterion in rubric.criteria}
     cases = [case for case in suite.cases if case.is_scored and content.grading is GradingType.POINTS]
@@ -125,7 +126,10 @@ def fit_rubric(rubric: Rubric, suite: CodeTestSuite, content: Assignment) -> Rub
 
 
 async def prepare_rubric(session: Session, suite: CodeTestSuite, grading_list: GradingList) -> Rubric:
-    """Return the rubric to autograde with. For an instructor, first refit one that no longer adds up."""
+    """Return the rubric to autograde with.
+
+    If it no longer fits the tests and points, and the user is an instructor, it is corrected and saved first.
+    """
     row = grading_list.row
     current = await load_rubric(session, course=row.course, assignment=row.assignment) or Rubric()
     fitted = fit_rubric(current, suite, row.content)

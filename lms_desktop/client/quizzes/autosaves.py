@@ -30,7 +30,7 @@ from lms_desktop.wire import Count, InvalidDataError, Record, WireError, decode,
 
 RETENTION_S: Final = 14 * 86_400
 PRACTICE_RETENTION_S: Final = 3_600
-"""Short, so that a week of practice cannot use up the student's quota before an exam."""
+"""How long practice answers are kept. It is short, so that they cannot use up the quota before an exam."""
 UPLOADS_TOPIC: Final = "quiz-uploads"
 """Lists the blobs of uploaded files. It is a separate value, so that typed answers never wait for a file."""
 MAX_ANCESTORS: Final = 32
@@ -76,7 +76,7 @@ class AttemptAnswers(AttemptValue):
 
 
 class AttemptPresence(AttemptValue):
-    """A heartbeat.
+    """The heartbeat with which a student's app reports their progress in a quiz attempt to staff.
 
     Attributes:
         page: The zero-based position of the item on the screen.
@@ -96,7 +96,7 @@ class AttemptPresence(AttemptValue):
 
 
 class AttemptAccess(NamedTuple):
-    """Who must have signed an attempt's values, and their key."""
+    """The student who must have signed an attempt's autosaves, and the key that decrypts them."""
 
     student: int
     key: bytes
@@ -124,7 +124,7 @@ class SignedAnswers:
     is_quarantined: bool = False
 
     def covers(self, other: "SignedAnswers") -> bool:
-        """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
+        """Return whether this save makes `other` redundant: it continues it, or has all its answers."""
         # A real continuation has a higher version, so saves cannot hide by naming each other as ancestors.
         ancestors = self.answers.ancestors if self.value.version > other.value.version else ()
         vector = [*ancestors, (self.value.slot, *self.value.version)]
@@ -147,10 +147,11 @@ def decrypt_value(value: LatestValue, key: bytes, kind: type[V]) -> V:
 def distinct_saves(
     saves: Iterable[SignedAnswers], known: Sequence[SignedAnswers] = ()
 ) -> list[SignedAnswers]:
-    """Return the saves that no newer or `known` one covers, newest first. More than one means a fork.
+    """Return the saves that no newer or `known` save makes redundant, newest first.
 
-    A fork that only lacks answers comes last, such as that of a computer that could reach no autosave.
-    Quarantined saves follow all others, and cover none of them.
+    More than one result means that the attempt was continued separately on several computers. A save that
+    merely lacks some of another's answers is moved to the end, as when its computer could reach no autosave.
+    Quarantined saves follow all others, and never make a trusted save redundant.
     """
     heads: list[SignedAnswers] = []
     for save in sorted(saves, key=lambda save: (not save.is_quarantined, save.value.version), reverse=True):

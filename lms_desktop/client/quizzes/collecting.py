@@ -31,7 +31,9 @@ MAX_COLLECTED_VERSIONS: Final = 8
 
 @dataclass(frozen=True, slots=True)
 class AttemptVersion:
-    """One set of answers. `save.answers.time` is when the student's computer says they last changed.
+    """One version of an attempt's answers: a submission or an autosave.
+
+    `save.answers.time` is when the student's computer says that the answers last changed.
 
     Attributes:
         submission: None if it is only an autosave so far.
@@ -48,7 +50,7 @@ class AttemptVersion:
 
     @property
     def is_collectable(self) -> bool:
-        """Whether it is only an autosave, and may be committed without a person choosing it."""
+        """Whether this version is an unsubmitted autosave that may be collected without staff choosing it."""
         return self.submission is None and not self.save.is_quarantined
 
 
@@ -78,7 +80,11 @@ class AttemptHistory:
 
     @property
     def number(self) -> int:
-        """The number that selected the questions. Without its start, the ledger's may be out of order."""
+        """The attempt number from which the student's questions were drawn.
+
+        If a disaster recovery lost the attempt's start, the ledger's number may be wrong. The number in the
+        student's own save is then used, if it is plausible.
+        """
         claimed = self.versions[0].save.answers.number if self.is_start_missing and self.versions else 0
         return claimed if 1 <= claimed <= max(self.row.quiz.attempts, self.row.number) else self.row.number
 
@@ -282,7 +288,11 @@ async def choose_version(
 async def _collect(
     session: Session, quiz: QuizRow, version: AttemptVersion, replaces: int | None = None
 ) -> OutboxItem:
-    """The log preserves the time, so a displaced version gets one that stays late after autosaves expire."""
+    """Queue a version of an attempt as a collected submission, with the time at which it was received.
+
+    A displaced version (see `AttemptVersion`) gets the current time instead. It then still counts as late
+    once the autosaves that show its displacement have expired.
+    """
     received = await cluster_time(session) if version.is_displaced else version.received
     return await submit_answers(session, quiz, version.save, replaces=replaces, received=received)
 

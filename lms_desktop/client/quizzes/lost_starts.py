@@ -1,6 +1,7 @@
 """Finds the attempts whose start a disaster recovery lost.
 
-The start holds the key of an attempt's autosaves, so the student's app keeps a copy of it beside them.
+The command that starts an attempt holds the key of its autosaves. The student's app therefore keeps a copy in
+the latest-value store, so that the answers stay readable if the log loses that command.
 """
 
 import contextlib
@@ -23,7 +24,10 @@ _TOPIC: Final = "quiz-start"
 
 
 class _StartCopy(Record):
-    """`client_session` is that of the start, and proves whose attempt ID it is."""
+    """A copy of an attempt's start, with its encrypted key, that is kept outside the log.
+
+    The attempt's ID is derived from its student and `client_session`, which proves whose attempt it is.
+    """
 
     client_session: Annotated[bytes, length_range(CLIENT_SESSION_BYTES, CLIENT_SESSION_BYTES)]
     epoch: Number

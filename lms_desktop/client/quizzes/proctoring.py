@@ -36,7 +36,7 @@ GRACE_MS: Final = 30_000
 
 @dataclass(frozen=True, slots=True)
 class LiveAttempt:
-    """An attempt as the monitor shows it. Times are cluster time in Unix ms.
+    """An attempt as staff see it while they monitor a quiz. Times are cluster time in Unix ms.
 
     Attributes:
         presence: The last heartbeat, or None if none can be reached.

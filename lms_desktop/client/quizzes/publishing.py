@@ -73,7 +73,10 @@ class QuestionSet:
 
     @property
     def fingerprint(self) -> bytes:
-        """Identifies the questions without revealing them. See `_keep_printed_questions`."""
+        """A keyed hash that identifies this set of questions without revealing them.
+
+        Print runs store it, to show which questions their copies have.
+        """
         return keyed_hash(self.content_key, _FINGERPRINT_TAG)
 
     def with_every_question(self) -> "QuestionSet":
@@ -84,7 +87,7 @@ class QuestionSet:
 
 @dataclass(frozen=True, slots=True, repr=False)
 class _EncryptedQuiz:
-    """What a publication or a schedule consists of. `questions` is the ciphertext that `definition` names."""
+    """A quiz that is ready to publish or schedule. `questions` is the ciphertext that `definition` names."""
 
     content: Assignment
     definition: QuizDefinition
@@ -203,11 +206,11 @@ async def _encrypt_quiz(
 async def _keep_printed_questions(
     session: Session, draft: Draft[Content], key: QuizKey
 ) -> tuple[QuizKey, bytes] | None:
-    """Return the answer key and content key with which an unpublished quiz's copies can still be scored.
+    """Return the (answer key, content key) to reuse when a quiz on paper is published again, or None.
 
-    Returns:
-        None unless it was on paper, so that no student has its content key, and asked the same questions.
-        Copies that tell students to skip a question are out of date too, because unpublishing reinstates it.
+    Reusing them lets copies that are already printed be scored. The quiz must have been on paper, so that no
+    student has the content key, and must ask the same questions. No copy may tell students to skip a
+    withdrawn question, because unpublishing reinstates it.
     """
     old = draft.payload.quiz
     if old is None or old.key is not None or old.settings.exam_mode:
@@ -261,7 +264,7 @@ async def _send_with_keys(
 
 
 async def list_key_records(session: Session, draft: Draft[Content]) -> list[RecordRow]:
-    """Return the keys of the questions that a quiz's draft holds. They are useless once it is gone."""
+    """Return the records with the answer key and encryption keys of a quiz's draft, to delete with it."""
     assert draft.payload.quiz is not None
     address = RecordAddress(draft.row.course, draft.row.stable_id, 0, draft.payload.quiz.key_slot)
     return [
@@ -324,7 +327,7 @@ async def could_students_read(session: Session, quiz: QuizRow) -> bool:
 async def find_practice_key(session: Session, quiz: QuizRow) -> RecordBlob | None:
     """Return the latest correction of a practice quiz's key. Raises like `load_record`.
 
-    An erased quiz has none, because a correction holds all of its questions.
+    The result is None for an erased quiz, because the correction would reveal its erased questions.
     """
     if not quiz.settings.practice or quiz.manifest == ERASED_HASH:
         return None

@@ -30,7 +30,9 @@ _HEADER_BYTES: Final = 128
 
 
 class _ScriptReview(Record):
-    """What the student of a quiz on paper needs besides the results. They never get the quiz's questions.
+    """The questions and page IDs that are stored with the results of a quiz on paper.
+
+    The questions are included because the student never gets the key of the quiz itself.
 
     Attributes:
         pages: All those of the script that was scored.
@@ -42,7 +44,10 @@ class _ScriptReview(Record):
 
 
 class _ReviewContent(Record):
-    """For a quiz on paper, `script` is set, and `attempt` and `number` are 0."""
+    """A student's responses and results for each question: the plaintext of a `QuizReview`.
+
+    For a quiz on paper, `script` is set, and `attempt` and `number` are 0.
+    """
 
     attempt: Count
     number: Count
@@ -51,14 +56,14 @@ class _ReviewContent(Record):
 
     @property
     def responses(self) -> list[tuple[Response, AnswerOrigin | None, ResponseResult]]:
-        """Each result with what identifies its answer."""
+        """Each response, where on paper it was read (None on a computer), and its result."""
         origins = {prompt.item: origin for prompt, origin in self.script.questions} if self.script else {}
         return [(response, origins.get(response.item), result) for response, result in self.results]
 
 
 @dataclass(frozen=True, slots=True)
 class ReviewedAttempt:
-    """A student's counted attempt, or their script.
+    """The per-question results that a student sees for their counted attempt, or their test on paper.
 
     Attributes:
         number: 0 for a script.

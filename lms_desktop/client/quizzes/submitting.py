@@ -151,7 +151,9 @@ async def list_queued_attempts(session: Session) -> set[int]:
 async def match_autosaves(
     session: Session, submissions: Sequence[SubmissionRow], saves: Mapping[int, Sequence[SignedAnswers]]
 ) -> dict[int, SignedAnswers]:
-    """Return, by submission ID, the answers that staff need not fetch because an autosave has their hash.
+    """Return, by submission ID, the autosave whose hash equals that of the submitted answers.
+
+    Staff then need not download those submissions.
 
     Args:
         saves: From `read_autosaves`, which has verified them.

@@ -56,7 +56,7 @@ PLAINTEXT_TYPES: Final[Mapping[type[Command], type[ItemPlaintext]]] = {
 
 @dataclass(slots=True)
 class LostChange:
-    """One orphaned command.
+    """A command that a disaster recovery lost, decrypted so that its author can restore or discard it.
 
     Attributes:
         command_id: Its original ID.

@@ -1,4 +1,4 @@
-"""Signs replacements for orphaned commands, after their author has confirmed.
+"""Restores commands that a disaster recovery lost, by signing replacements once their author confirms.
 
 Encrypted content is re-encrypted for the current keys, and references to other restored commands are
 rewritten. Each replacement is validated before it is sent: one that would be rejected stays on the list.
@@ -267,7 +267,10 @@ class _Restorer:
     async def _rebuild_for_topic(
         self, command: TopicPost | TopicPostEdit | TopicPostApprove, plaintext: Any, command_id: CommandRef
     ) -> Command:
-        """Use the topic's current key. An approval skips versions that are shared, hidden or replaced."""
+        """Rebuild a lost discussion post, edit or approval with the topic's current key.
+
+        An approval leaves out the versions that have since been shared, hidden or replaced.
+        """
         session = self._session
         if isinstance(command, TopicPostApprove):
             versions = {key.version for key in command.keys}
@@ -338,7 +341,10 @@ class _Restorer:
         return replace(build(command_id), parts=command.parts)
 
     async def _refuse_erased_scan(self, change: LostChange, command: RecordSave) -> None:
-        """A scan's command names no student, so look up whose page it is."""
+        """Raise `NotRestorableError` if a lost scan belongs to a student whose data has since been erased.
+
+        The command does not name the student, so the page's owner is looked up.
+        """
         course, stable_id, _student, page = command.address
         for row in await self._session.query(get_page_student, course, stable_id, page):
             (erasure,) = await self._session.query(list_last_erasures, (row.student,))
@@ -346,7 +352,10 @@ class _Restorer:
                 raise NotRestorableError(_("This student's data has been erased."))
 
     async def _rebuild_share(self, change: LostChange, command: RecordShare) -> Command:
-        """Share again with the people who still exist. The rewrapper looks after groups."""
+        """Rebuild a lost release of records, for the students whose accounts survived the recovery.
+
+        Keys for groups are left out, because `Rewrapper` restores them in the background.
+        """
         items = tuple({key.item for key in command.keys})
         rows = {row.item: row for row in await self._session.query(get_records, items)}
         shares = [

@@ -75,7 +75,11 @@ def merge_answers(answers: Iterable[TypedAnswer]) -> TypedAnswer:
 
 
 class LocalAnswer(Record):
-    """This computer's copy. An erasure of the student's data after `log_time` (0 if unknown) covers it."""
+    """This computer's autosave of a typed answer.
+
+    `log_time` (cluster time, or 0 if unknown) and `erasure_stamp` show whether it predates an erasure of the
+    student's data, in which case it is discarded.
+    """
 
     answer: TypedAnswer
     is_synced: bool
@@ -84,7 +88,7 @@ class LocalAnswer(Record):
 
     @property
     def is_only_copy(self) -> bool:
-        """Whether a key reset would lose it."""
+        """Whether the answer has not been synced, so that a key reset would lose it."""
         return not self.is_synced
 
 
@@ -234,7 +238,10 @@ class AnswerAutosave:
         return ""
 
     async def _drop_if_erased(self) -> None:
-        """Keep the local copy from undoing an erasure, unless the student has edited it since signing in."""
+        """Discard the local answer if it predates an erasure of the student's data.
+
+        Syncing it would undo the erasure. It is kept if the student has edited it since signing in.
+        """
         session = self._session
         status = await session.status()
         erasure = await own_erasure(session)

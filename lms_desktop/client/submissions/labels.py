@@ -79,14 +79,14 @@ def assignment_badge(details: AssignmentDetails) -> tuple[str, str]:
 
 
 def resubmission_notice(details: AssignmentDetails) -> tuple[str, str]:
-    """Return (text, colour tone). Here and below, the text is empty if the notice does not apply."""
+    """Return the (text, colour tone) of a request to resubmit. The text is empty if there is none."""
     text = _("Your instructor has asked you to revise your work. Read the feedback, then resubmit.")
     applies = details.deadline.status.needs_resubmission and details.deadline.accepts_submissions
     return text if applies else "", "warning"
 
 
 def version_notice(details: AssignmentDetails) -> tuple[str, str]:
-    """Say why the student's latest version is not the one that counts."""
+    """Return (text, colour tone) saying why the latest submission does not count. The text may be empty."""
     deadline = details.deadline
     current = details.current_version
     if details.rejection is not None:
@@ -97,18 +97,21 @@ def version_notice(details: AssignmentDetails) -> tuple[str, str]:
 
 
 def exemption_notice(details: AssignmentDetails) -> tuple[str, str]:
-    """Say that the student is exempt, and why."""
+    """Return (text, colour tone) saying that the student is exempt, and why. The text may be empty."""
     text = details.deadline.late_policy_text() if details.deadline.status.exempt else ""
     return _with_reason(text, details.exemption_reason), "success"
 
 
 def extension_notice(details: AssignmentDetails) -> tuple[str, str]:
-    """Say that the student has an extension, and why."""
+    """Return (text, colour tone) describing the student's extension. The text is empty without one."""
     return _with_reason(details.deadline.extension_text(), details.extension_reason), "accent"
 
 
 def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
-    """Say whether work submitted now would be on time, late or refused."""
+    """Return (text, colour tone) saying whether work submitted now would be on time, late or refused.
+
+    The text is empty if the notice does not apply.
+    """
     deadline = details.deadline
     current = details.current_version
     if deadline.status.is_topic:

@@ -33,7 +33,10 @@ from lms_desktop.wire import Record
 
 MAX_SAVED_RECEIPTS = 1_000
 PREFETCHED_RECEIPTS = 20
-"""A recovery loses the newest submissions. Older receipts are fetched when the student opens them."""
+"""How many of the newest receipts are saved in advance, since a recovery loses the newest submissions.
+
+Older receipts are fetched when the student opens them.
+"""
 _RECEIPT_KEY_PREFIX = "receipt/"
 _PERMANENT_ERROR_CODES = ("erased", "rejected", "no_submission")
 """Errors after which no voter will ever sign the receipt."""

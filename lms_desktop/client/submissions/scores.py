@@ -35,7 +35,10 @@ class Score(NamedTuple):
 
     @classmethod
     def of(cls, grade: GradeContent, scale: PointScale, submitted: int | None) -> Self | None:
-        """Return a grade's score, or None if it has no points. A quiz grade has its own times."""
+        """Return a grade's score, or None if it has no points.
+
+        A quiz grade stores the time of each attempt, which is used instead of `submitted`.
+        """
         if grade.points is None:
             return None
         if (assessment := grade.rubric) is None or not assessment.attempts:

@@ -168,13 +168,16 @@ async def load_assignment_preview(session: Session, *, assignment: int) -> Assig
 
 
 class _LocalMarks(Record):
-    """The work for selected students that the user has opened on this computer, newest first."""
+    """The assignments for selected students that the user has opened on this computer, newest first.
+
+    They are kept locally, because marking them as seen in the ledger would reveal who was selected.
+    """
 
     assignments: Numbers = ()
 
     @property
     def is_only_copy(self) -> bool:
-        """Never: it is not work."""
+        """False, because this autosave holds none of the user's work."""
         return False
 
 
@@ -195,7 +198,10 @@ async def load_unseen_assignments(
 
 
 async def mark_assignment_seen(session: Session, status: SubmissionStatusRow) -> None:
-    """Clear the student's notification of a new assignment. Offline it stays, to keep the outbox for work."""
+    """Clear the student's notification of a new assignment.
+
+    Without a quorum no command is sent and the notification stays, so that the outbox is kept for real work.
+    """
     is_announced = status.is_outstanding or status.is_practice or not (status.expects_work or status.exempt)
     if status.is_inactive or not is_announced:
         return

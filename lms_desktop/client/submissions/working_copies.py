@@ -61,7 +61,10 @@ PREFIX = "edit-"
 EMPTY_LIFETIME_S = 30 * 24 * 3600
 _LATE_SUFFIX = ".late"
 _FOLDER_REMAINS = "."
-"""In `signed-out`: the folder has existed ever since. Other lines hash its files and the open names."""
+"""A line in the `signed-out` file, which means that the folder has existed ever since sign-out.
+
+The file's other lines are hashes of the folder's files, and of the names of those that were left open.
+"""
 _FOLDER_TAG = domain_tag("working-copy")
 _FOLDER_KEY_TAG = domain_tag("working-copy-key")
 
@@ -99,13 +102,13 @@ class EditedFile:
 
     @property
     def saved_into(self) -> Path | None:
-        """For a late save, the working copy that it was taken out of. Otherwise None."""
+        """For a file saved after sign-out, the working copy into which it was saved. Otherwise None."""
         return self.folder.with_suffix("") if self.folder.suffix == _LATE_SUFFIX else None
 
 
 @dataclass(slots=True)
 class LateSaves:
-    """The late saves that one sweep found, by what became of them.
+    """The files that one `sweep` found saved after their folder's owner signed out, grouped by outcome.
 
     Attributes:
         copied: They are now among the signed-in user's edited files, as well as the owner's.
@@ -237,7 +240,10 @@ def adopt_earlier_folders(session: Session, folder: Path, seeds: Iterable[bytes]
 
 
 def _move_files(source: Path, target: Path) -> None:
-    """Move a working copy's edited files. Two tools' folders, such as Git repositories, are never mixed."""
+    """Move the edited files of one working copy into another, without overwriting anything.
+
+    A generated folder such as `.git` stays behind whole if it conflicts, so two repositories are never mixed.
+    """
     documents = dict(_documents(source))
     generated = documents.keys() - _own_work(documents)
     taken = {name for name in documents if (target / name).exists()}
@@ -292,7 +298,9 @@ def has_own_files(folder: Path) -> bool:
 
 
 def accept_late_save(session: Session, file: EditedFile) -> None:
-    """Move a late save to where it was saved. Edits that exist only there are kept as an earlier version.
+    """Move a file that was saved after sign-out into the user's working copy.
+
+    If the file that it replaces has edits of its own, that file is kept as an earlier version.
 
     Raises:
         FileWriteError: A file is in use, or the disk cannot be written.
@@ -466,7 +474,10 @@ def _restore_vault(
 
 
 def _reopen(folder: Path) -> None:
-    """Let saves count as the owner's again, after moving out the late ones that no sweep has removed."""
+    """Mark a working copy's owner as signed in again, so that new saves count as theirs.
+
+    Files that were saved while they were signed out are first moved to the folder for late saves.
+    """
     marker = _vault(folder) / "signed-out"
     if marker.exists():
         known = _recorded(folder, "signed-out") | _recorded(folder, "original")
@@ -510,7 +521,10 @@ def _sweep_folder(
 
 
 class _FolderSweep:
-    """One pass over the files of a signed-out user's working copy. `session` is someone else's."""
+    """One pass that encrypts and removes the files of a signed-out user's working copy.
+
+    `session` belongs to whoever is signed in now, if anyone.
+    """
 
     def __init__(
         self,
@@ -574,7 +588,11 @@ class _FolderSweep:
             _remove(path)
 
     def _may_be_a_strangers(self, name: str) -> bool:
-        """An editor offers only folders that exist. Any other save comes from a window that was left open."""
+        """Return whether a file saved after sign-out may be the work of someone other than the owner.
+
+        Another person can only have chosen the folder if it still existed. If it did not, or the file was
+        open at sign-out, the save came from an editor window that the owner left open.
+        """
         was_left_open = _name_hash(name) in self._at_sign_out
         return name in self._own and _FOLDER_REMAINS in self._at_sign_out and not was_left_open
 
@@ -642,7 +660,7 @@ def _own_work(documents: Mapping[str, Path]) -> set[str]:
 
 
 def _current_fingerprint(folder: Path, name: str) -> str:
-    """Return "" for an unreadable file, which therefore counts as edited."""
+    """Return the fingerprint of a file's name and content, or "" (counted as edited) if it is unreadable."""
     try:
         return _fingerprint(name, file_sha256(folder / name))
     except OSError:

@@ -329,7 +329,7 @@ class Chat:
             self.on_change(index)
 
     async def recheck_safety(self) -> None:
-        """Check the messages of a reopened conversation, newest first: results are never stored."""
+        """Run the safety check again on a reopened conversation, because its results are never stored."""
         for index in reversed(range(len(self.states))):
             await self._check_safety(index)
 

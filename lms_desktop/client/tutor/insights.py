@@ -108,7 +108,10 @@ def _group_by_topic(exchanges: Sequence[Exchange]) -> Iterable[list[Exchange]]:
 
 
 def _key_words(question: str, language: str) -> set[str]:
-    """Single letters count, as in "vitamin C". A question that has only stop words keeps them."""
+    """Return a question's normalised words without stop words, or all of them if none would be left.
+
+    Single letters are kept, as in "vitamin C".
+    """
     words = set(split_words(_CLITIC.sub(" ", question)))
     return {fold(word) for word in words - stop_words(language) or words}
 
@@ -118,13 +121,19 @@ def _singular(word: str, language: str, vocabulary: Collection[str]) -> str:
 
 
 def _is_same_topic(first: frozenset[str], second: frozenset[str]) -> bool:
-    """One may add a few words, but "first world war" and "second world war" each have one of their own."""
+    """Return whether one set of key words contains the other, and is less than twice its size.
+
+    "first world war" and "second world war" differ, because each has a word that the other lacks.
+    """
     shorter, longer = sorted((first, second), key=len)
     return shorter <= longer and 2 * len(shorter) > len(longer)
 
 
 def _is_off_topic(exchange: Exchange) -> bool:
-    """The tutor also calls "my mum will kill me if I fail" not covered, but it is no gap in the course."""
+    """Return whether an uncovered question is just chat, rather than a gap in the course materials.
+
+    For example, the tutor classifies "my mum will kill me if I fail" as not covered too.
+    """
     return exchange.score < _RELATED_SCORE and (
         exchange.reason_code == RelevanceReason.UNSURE or bool(_PERSONAL.search(exchange.question))
     )

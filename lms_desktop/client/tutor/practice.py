@@ -59,7 +59,7 @@ class QuizQuestion:
 
     @property
     def skills(self) -> tuple[str, ...]:
-        """See `question_skills`."""
+        """The skills that the question practises: its own, or else its category or the quiz's title."""
         return question_skills(self.item, self.quiz.title)
 
     def score(self, response: Response) -> ScoredResponse:
@@ -188,9 +188,9 @@ class PracticeRound:
         return has_lost_current
 
     async def apply_corrections(self) -> bool:
-        """Take up staff's corrections of keys and hints. Return whether the current question changed.
+        """Load staff's corrections of answer keys and hints. Return whether the current question changed.
 
-        It then keeps its `response`, but is unchecked again and has needed no hints.
+        A changed question keeps the student's `response`, but becomes unchecked and its hints start again.
         """
         has_changed = False
         quizzes = {question.quiz for question in self.queue if isinstance(question, QuizQuestion)}

@@ -155,7 +155,10 @@ class TutorRequest:
         """The student's draft or error message, sent with the question."""
         self.study: StudyTask | None = None
         self.explains: Exchange | None = None
-        """The deferred answer whose question this repeats. Only the turns before it are sent as history."""
+        """The earlier exchange, answered only with quotes, for which this request asks for an explanation.
+
+        Only the turns before that exchange are sent as history.
+        """
         self._started = self._stored = self._locked = False
         self._machine = 0
         self._documents: dict[int, DocumentRow] = {}

@@ -52,7 +52,10 @@ class FolderListing:
 
 
 class WorkspaceFolder:
-    """Scans and updates one folder. Unless it `has_modes`, files keep the executable bits that are known."""
+    """Scans and updates the files in one workspace's folder.
+
+    If the file system has no executable bits (`has_modes` is false), files keep the bits that were synced.
+    """
 
     def __init__(self, path: Path, *, has_modes: bool = os.name != "nt") -> None:
         self.path = path
@@ -228,7 +231,10 @@ def _list_unsynced(scanned: Scan, start: int, known: Mapping[str, WorkspaceFile]
 
 
 def _find_respelled(statuses: Mapping[str, os.stat_result], found: set[str]) -> set[str]:
-    """Return the names that only lead to a file which the scan `found` in another case."""
+    """Return the old names of files that were renamed only in letter case.
+
+    On a case-insensitive file system the old name still opens the file, although the scan did not list it.
+    """
     folded = {fold_name(name): statuses[name] for name in found & statuses.keys()}
     respelled = set()
     for name in statuses.keys() - found:

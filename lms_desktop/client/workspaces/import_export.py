@@ -1,4 +1,4 @@
-"""Takes files out of a workspace, for a submission, a test run or homework, and brings homework back."""
+"""Reads a workspace's files to submit or test them, and copies them to and from a folder for homework."""
 
 import asyncio
 import contextlib
@@ -132,7 +132,7 @@ async def import_workspace(workspace: Workspace, source: Path) -> tuple[list[str
 
 
 def _find_export(workspace: Workspace, chosen: Path) -> Path:
-    """Return the folder to import. The student may have chosen the stick, or a folder inside the export."""
+    """Return the exported folder to import, even if the student chose its parent or a folder inside it."""
     assignment = workspace.row.assignment
     if base := _read_base(chosen):
         is_wrong = base.assignment != assignment

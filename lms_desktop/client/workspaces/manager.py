@@ -25,12 +25,15 @@ FLUSH_TIMEOUT_S: Final = 15.0
 _DEBOUNCE_S: Final = 1.0
 _MAX_PAUSE_S: Final = 30.0
 _UPLOAD_BYTES_PER_S: Final = 20_000
-"""Paces a program that keeps rewriting a file, since each version is a new blob."""
+"""The rate to which syncing is paced when a program keeps rewriting a file. Each version is a new blob."""
 _log = logging.getLogger(__name__)
 
 
 class WorkspaceManager:
-    """One per session. `on_change` is called when the sync status or a raised hand has changed."""
+    """Syncs all of one session's workspaces and typed answers in the background.
+
+    `on_change` is called when the sync status or the student's request for help has changed.
+    """
 
     def __init__(self, session: Session, on_change: Callable[[], None]) -> None:
         self._session = session
@@ -81,13 +84,16 @@ class WorkspaceManager:
                         await self.typed_answer(assignment).load()
 
     async def release_autosaves(self) -> None:
-        """Free the space of the student's old autosaves that the log has as well."""
+        """Delete the student's old synced autosaves whose content is also in a checkpoint in the log."""
         if self._session.person.role is Role.STUDENT:
             with contextlib.suppress(ClientError):
                 await release_checkpointed(self._session)
 
     async def accept_late_saves(self, files: Sequence[working_copies.EditedFile]) -> None:
-        """Put late saves where they were saved. A workspace is checkpointed first, so this can be undone."""
+        """Accept files that were saved after sign-out into the student's working copies.
+
+        An affected workspace is checkpointed first, so that this can be undone.
+        """
         session = self._session
         folders = {file.saved_into for file in files}
         for name in await session.local_autosaves.names(AUTOSAVE_PREFIX):

@@ -28,7 +28,7 @@ _HAND_TTL_S: Final = 2 * 3_600
 
 
 class LessonPresence(ItemPlaintext):
-    """A heartbeat.
+    """The heartbeat with which a student's app tells staff that they are present, and how far they are.
 
     Attributes:
         saved_at: When the last replicated change was made, in Unix ms, or 0.
@@ -55,7 +55,10 @@ class RaisedHand(ItemPlaintext):
 
 
 class PresenceReporter:
-    """Reports on one workspace and typed answer. `hand` is the ID of the open request for help, or 0."""
+    """Reports a student's presence and progress in one assignment to their staff.
+
+    `hand` is the ID of the student's open request for help, or 0.
+    """
 
     def __init__(self, workspace: Workspace, typed: AnswerAutosave | None = None) -> None:
         self._typed = typed

@@ -1,8 +1,9 @@
 """The contents of a workspace, and how two versions of it merge.
 
-A state is an observed-remove set without tombstones (Bieniusa et al., 2012). Each file carries the dot of the
-save that wrote it, and the state has a version vector. If one side has seen a dot but lacks its file, it has
-replaced or deleted that file. Every sign-in is a new replica, so a disk that was reset never reuses a dot.
+A state is an observed-remove set without tombstones (Bieniusa et al., 2012). A dot is a (replica, counter)
+pair that identifies one save. Each file carries the dot of the save that wrote it, and the state has a
+version vector. If one side has seen a dot but lacks its file, it has replaced or deleted that file. Every
+sign-in is a new replica, so a disk that was reset never reuses a dot.
 """
 
 import hashlib
@@ -60,10 +61,15 @@ class WorkspaceFile(Record):
 
 
 class WorkspaceState(ItemPlaintext):
-    """All files of a workspace after the save `dot`. `time` is that of the student's last change.
+    """One version of a workspace: all its files and folders.
 
-    `folders` are those that were empty when they were first seen, each with the dot of that save.
-    `folder_keys` open the files that are not synced, on the computers that have them. Each reset adds one.
+    Attributes:
+        clock: The version vector of the saves that this state includes.
+        dot: The (replica, counter) of the save that produced it.
+        time: When the student last changed something, in Unix ms.
+        folders: The folders that were empty when first seen, each with the dot of that save.
+        folder_keys: The keys that decrypt unsynced files, such as `.git`, on the computers that have them.
+            Each passphrase reset adds one.
     """
 
     TYPE = WORKSPACE_TOPIC
@@ -176,7 +182,7 @@ def merge(ours: WorkspaceState, theirs: WorkspaceState, dot: Dot, now: int = MAX
 
 
 def merge_all(states: Iterable[WorkspaceState], now: int = MAX_TIMESTAMP) -> WorkspaceState:
-    """Combine states for reading only. See `merge`."""
+    """Merge states into one that is only for reading, and must not be saved. See `merge`."""
     return reduce(
         lambda ours, theirs: merge(ours, theirs, (0, ours.dot[1] + 1), now), states, WorkspaceState()
     )

@@ -38,7 +38,10 @@ from lms_desktop.wire import decode, encode
 UNAVAILABLE: Final = (NodeRequestError, CannotDecryptError)
 """What reading a blob raises if no reachable computer has an intact copy."""
 RELEASE_AFTER_MS: Final = 14 * DAY
-"""Until then, an autosave also replaces a checkpoint that a disaster recovery loses."""
+"""How long an autosave is kept although a checkpoint has the same content.
+
+During this time, it can replace a checkpoint that a disaster recovery loses.
+"""
 
 
 async def read_file(session: Session, file: WorkspaceFile) -> bytes:
@@ -173,9 +176,9 @@ async def find_new_states(
 
 
 async def release_checkpointed(session: Session, after_ms: int = RELEASE_AFTER_MS) -> None:
-    """Free the student's autosaves that equal their workspace's newest checkpoint.
+    """Delete the student's old autosaves that equal their workspace's newest checkpoint.
 
-    Autosaves of work never expire, and only their readers can tell that one is redundant.
+    Autosaves of work never expire. Nodes cannot decrypt them, so only an app can tell that one is redundant.
     """
     student = session.person.number
     values = await read_values(session, WORKSPACE_TOPIC, 0, author=student, thorough=False)

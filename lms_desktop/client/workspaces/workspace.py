@@ -64,7 +64,7 @@ class LocalWorkspace(Record):
 
     @property
     def is_only_copy(self) -> bool:
-        """Never: the files themselves are in the working copy."""
+        """False, because this record only lists the files. Their contents are in the working copy."""
         return False
 
 
@@ -130,7 +130,7 @@ class Workspace:
         return self._changes_noticed != self._changes_recorded or not self.is_durable
 
     def notice_change(self) -> None:
-        """Count as `is_syncing` until the folder has been read again."""
+        """Note that the folder has changed, so that `is_syncing` is true until it is scanned again."""
         self._changes_noticed += 1
 
     @property

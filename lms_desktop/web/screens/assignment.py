@@ -98,7 +98,10 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
 def _topic_screen(
     details: api.AssignmentDetails, rubric: Rubric | None, zone: str, *, is_grade_first: bool
 ) -> Element:
-    """The posts are a part, so they are never in a copy, and load while one is shown."""
+    """Build the screen of a class discussion.
+
+    The posts load separately, so they are never stored on the device and can load while a stored copy shows.
+    """
     assignment = details.row.assignment
     grade = details.grade
     scores = _scores(details, rubric)
@@ -115,7 +118,8 @@ def _topic_screen(
         None if grade else storable(scores),
         (banner(*notice) for notice in notices),
         storable(part("discussions.first_page", "changed", assignment=assignment)),
-        # Only a copy lists the text that is not posted. Otherwise the posts do.
+        # Only the stored copy of this screen lists unposted text here. The live screen shows it among the
+        # posts.
         storable_with_dates(lambda: h("div.part"), lambda: saved_text),
     )
 
@@ -136,7 +140,7 @@ def _screen(details: api.AssignmentDetails, shortcut: Content, *content: Content
 
 
 async def show_grade(app: App, assignment: int) -> Element:
-    """Show an assignment with its grade at the top. No stored copy precedes this screen."""
+    """Show an assignment with its grade at the top. This screen is never stored on the device."""
     return await show(app, assignment, is_grade_first=True)
 
 
@@ -209,7 +213,10 @@ async def _list_notices(
 
 
 async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) -> Content:
-    """Build the receipt and the form. `details` reflects this device's work up to `known_arrival`."""
+    """Build the student's receipt and the submission form.
+
+    `known_arrival` is the time of the latest submission from this device that `details` includes.
+    """
     session = await app.session()
     current = details.current_version
     content: list[Content] = []
@@ -234,7 +241,10 @@ async def _work(app: App, details: api.AssignmentDetails, known_arrival: int) ->
 
 
 async def sent_since(app: App, *, assignment: str, time: str) -> Element | None:
-    """Tell the reader of a stored copy about work that has left the device since. Needs no connection."""
+    """Return a notice if the school has received work from this device after `time` (Unix ms).
+
+    It corrects a stored copy of the assignment's screen, and needs no connection.
+    """
     arrivals = [each for each in await app.uploads.arrivals(int(assignment)) if each.time > int(time)]
     if not arrivals or any(upload.assignment == int(assignment) for upload in await app.uploads.list()):
         return None

@@ -136,7 +136,8 @@ async def show(app: App) -> Element:
         bool(notices) and jump_button(format_notice_count(len(notices)), "news", "corner.danger"),
         h(
             "div.columns",
-            # It comes first, so that it stays in place when the rest arrives.
+            # The list of work comes first, so that it stays in place when the live screen replaces the stored
+            # copy.
             storable_with_dates(work, lambda: work(is_copy=True)),
             h("div.stack", problems, rows(_("What's new"), news), earlier, more, id="news"),
         ),
@@ -176,7 +177,10 @@ async def clear_rejection(app: App, *, rejection: str) -> Effect:
 
 
 async def list_received(session: Session) -> set[int | None]:
-    """Return the assignments whose submission is at school but not yet in the ledger, as at night."""
+    """Return the assignments whose submission has reached the gateway but has not committed yet.
+
+    This happens when too few of the school's computers are on, as at night.
+    """
     items = [item for item in await session.pending() if item.kind == Submission.KIND]
     waiting = [item for item in items if not item.state.is_settled]
     return set(await asyncio.gather(*(get_outbox_assignment(session, item) for item in waiting)))

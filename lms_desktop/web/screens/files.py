@@ -59,7 +59,10 @@ MAX_FILE_BYTES: Final = 200_000_000  # a file is held in memory
 MAX_AUTOMATIC_BYTES: Final = 15_000_000  # a larger one is not downloaded until it is chosen
 MAX_LINES: Final = 3_000
 IMAGE_TYPE: Final = "image/png"
-"""Browsers detect any raster format under this type, but never SVG or HTML (WHATWG MIME Sniffing, 8.2)."""
+"""The media type that is declared for every image.
+
+Browsers detect any raster format under this type, but never SVG or HTML (WHATWG MIME Sniffing, 8.2).
+"""
 
 _ICONS: Final = {FileType.IMAGE: "image", FileType.MEDIA: "video", FileType.CODE: "code"}
 _AUDIO: Final = ("mp3", "m4a", "aac", "ogg", "oga", "opus", "wav", "flac", "wma")
@@ -77,7 +80,10 @@ class Origin(IntEnum):
 
 
 class FilesAddress(NamedTuple):
-    """Names the files of a material or assignment in addresses. `version` is a submission's ID."""
+    """Identifies a set of files in the page's URLs.
+
+    `origin` is an `Origin`, `record` the ID of a material or assignment, and `version` a submission's ID.
+    """
 
     origin: int
     record: int

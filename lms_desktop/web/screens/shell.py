@@ -98,7 +98,7 @@ async def _build_and_store(app: App, route: str) -> Element:
 
 
 async def prefetch(app: App) -> None:
-    """Store To do and its first assignments for use offline, without marking them as seen."""
+    """Store the To do screen and its first assignments for use offline, without marking them as seen."""
     if app.prefetch_lock.locked():
         return
     async with app.prefetch_lock:
@@ -170,7 +170,7 @@ async def unsent(app: App) -> Element | None:
 
 
 async def failure(app: App, *, message: str, route: str | None = None) -> Element:
-    """Replace a part that could not be loaded, or the whole screen at `route`."""
+    """Build an error with a Try again button, for a failed part of a screen or the screen at `route`."""
     content = banner(message, "warning"), h("div.actions", button(_("Try again"), call("shell.retry")))
     if route is None:
         return h("div.stack", content)
@@ -184,7 +184,7 @@ async def failure(app: App, *, message: str, route: str | None = None) -> Elemen
 
 
 async def _local_work(app: App, route: str) -> Element | None:
-    """Keep unsent work within reach, even if its assignment no longer exists."""
+    """Return the unsent work on this device, to show when the screen at `route` cannot be loaded."""
     try:
         await app.uploads.list()
     except ClientError:  # No student has used this browser, or its storage has failed. The status says which.

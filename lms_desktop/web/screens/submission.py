@@ -117,7 +117,10 @@ async def _last_files(app: App, assignment: str) -> list[ChosenFile]:
 
 
 async def reuse_files(app: App, *, assignment: str, title: str, pdf_name: str) -> Effect:
-    """Add the last version's files before the chosen ones. Only an image is added beside its namesake."""
+    """Add the files of the student's last submission to their selection, before any chosen images.
+
+    A file is skipped if one of the same name is already chosen, unless it is an image.
+    """
     selection = await _selection(app, assignment)
     chosen = {file.name for file in selection.files} if selection else set()
     files = [

@@ -49,7 +49,7 @@ _HEADINGS = {
     RosterField.STATUS: "status enableduser active suspended deleted",
 }
 _FALLBACK_CLASSES = "groupe?s? gruppe grupo clase curso seccion division advisory classcode"
-"""These can also mean something else, so they count only if no other column holds classes."""
+"""Ambiguous headings, which are taken to mean classes only if no other column holds classes."""
 MAX_REMEMBERED_HEADINGS = 200
 _REPEATABLE = (RosterField.ROLE, RosterField.CLASSES, RosterField.STATUS)
 _KOLIBRI_KEY = re.compile(r"\((UUID|USERNAME|FULL_NAME|USER_TYPE|IDENTIFIER|ENROLLED_IN|ASSIGNED_TO)\)$")

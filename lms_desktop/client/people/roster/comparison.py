@@ -91,7 +91,7 @@ class Leaver:
 
 @dataclass(slots=True)
 class RosterPlan:
-    """The preview of an import. With `new_year`, completing it finishes the year end."""
+    """What importing a roster would change. If `new_year` is set, the import also completes the year end."""
 
     new: list[Newcomer] = field(default_factory=list)
     changed: list[AccountChange] = field(default_factory=list)
@@ -184,7 +184,10 @@ def _unify_class_titles(entries: Sequence[RosterEntry], cohorts: Sequence[Cohort
 
 @dataclass(frozen=True, slots=True)
 class _Planner:
-    """Files each valid entry under one heading of `plan`. See `_imported_classes` for `imported`."""
+    """Sorts the valid entries of a roster into the lists of `plan`, such as new, changed or unchanged.
+
+    `imported` has the titles of the classes that the file covers, by role.
+    """
 
     plan: RosterPlan
     cluster_id: bytes
@@ -202,7 +205,10 @@ class _Planner:
             self.plan.skipped.append(entry)
 
     def add_active(self, entry: RosterEntry, account: AccountRow | None, username: str) -> None:
-        """`username` is the entry's, or empty if an account has it."""
+        """Add an active person to the plan as new, changed or unchanged.
+
+        `username` is the one in the roster, or empty if an existing account already has it.
+        """
         hashes = (
             identifier_hash(self.cluster_id, entry.external_id),
             identifier_hash(self.cluster_id, entry.email),

@@ -31,7 +31,7 @@ _LEGACY_ENCODINGS = (  # codec, ISO 15924 script, title
     ("cp850", "Latn", N_("Western (DOS)")),
     ("mac_roman", "Latn", N_("Western (Mac)")),
 )
-"""What Excel's plain CSV formats use. None has Devanagari."""
+"""The encodings that Excel's non-Unicode CSV formats use. None of them supports Devanagari."""
 
 NumberedRow = tuple[int, list[str]]
 
@@ -103,7 +103,7 @@ def _too_large(limit: int) -> CsvFormatError:
 
 
 def _make_table(title: str, source: Iterable[NumberedRow]) -> RosterTable:
-    """Find the header row, which a title may precede."""
+    """Build a table from rows, skipping any title lines above the header row."""
     rows = list(islice(source, MAX_ROWS + HEADER_SEARCH_ROWS + 1))
     if not rows:
         return RosterTable(title, (), ())

@@ -196,7 +196,10 @@ def _unmatched(entries: Sequence[RosterEntry], matches: dict[int, AccountRow]) -
 
 
 def _match_unambiguous(candidates: Sequence[tuple[RosterEntry, list[AccountRow]]]) -> dict[int, AccountRow]:
-    """Match each entry whose only account no other entry claims. Set `problem` on others with an account."""
+    """Return the matches, by line, in which one entry and one account fit only each other.
+
+    Every other entry that has candidate accounts gets a `problem`, which says that it is ambiguous.
+    """
     claims = Counter(account.person for _entry, accounts in candidates for account in accounts)
     matches = {}
     for entry, accounts in candidates:

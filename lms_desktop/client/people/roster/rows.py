@@ -24,7 +24,7 @@ _ROLES = {
     **dict.fromkeys(("professor", "lecturer", "enseignant", "professeur"), Role.INSTRUCTOR),
     **dict.fromkeys(("administrator", "admin"), Role.ADMINISTRATOR),
 }
-"""By the whole cell, as `normalize_label` returns it. Any other role is reported."""
+"""Maps the normalised text of a role cell to a role. A row with any other text is reported."""
 _MOODLE_ROLES = {
     "type": {"1": Role.STUDENT, "2": Role.INSTRUCTOR, "3": Role.INSTRUCTOR},
     "role": {"5": Role.STUDENT, "3": Role.INSTRUCTOR, "4": Role.INSTRUCTOR},
@@ -38,7 +38,7 @@ _MANGLED_NUMBER = re.compile(r"\d([.,]\d+)?e\+\d+|\d+[.,]0+", re.ASCII)
 """Long numbers as reformatted by spreadsheets: 2.02101E+11, 20210100124.0."""
 _FORMULA_ERROR = re.compile(r"#[A-Z/0]+[!?A]")
 _LOST_LETTERS = re.compile(r"\?\?|\?\w|\ufffd")
-"""Spreadsheets write a question mark for each letter that the file's encoding lacks."""
+"""Matches text with lost letters: spreadsheets write "?" for each letter that the file's encoding lacks."""
 
 
 @dataclass(slots=True)

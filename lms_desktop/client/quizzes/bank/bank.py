@@ -1,4 +1,7 @@
-"""Reads and changes a course's question bank."""
+"""Reads and changes a course's question bank.
+
+The bank is stored as encrypted batches of question revisions. The newest revision of each question wins.
+"""
 
 import asyncio
 import secrets
@@ -22,7 +25,7 @@ from lms_desktop.text.folding import fold_text
 from lms_desktop.wire import decode, encode
 
 MAX_BANK_BYTES: Final = 200_000_000
-"""Of all current questions with their images, which the app holds in memory."""
+"""The limit on the total size of a bank's current questions and images, which the app holds in memory."""
 
 
 class BankQuestion(NamedTuple):
@@ -173,7 +176,10 @@ class ItemBank:
             )
 
     async def _delete_superseded(self) -> None:
-        """Delete batches that no longer matter. A deletion marker matters while it hides an older version."""
+        """Delete the stored batches in which every revision has been replaced by a newer one.
+
+        A revision that deletes a question is kept for as long as an older revision of that question exists.
+        """
         versions = Counter(
             revision.question for batch in self._batches.values() for revision in batch.revisions
         )

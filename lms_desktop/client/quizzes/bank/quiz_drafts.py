@@ -119,7 +119,10 @@ async def delete_quiz_draft(
 
 
 def outline(draft: QuizDraft, zone: str) -> Assignment:
-    """Return a draft without its questions. `points` 0 stands for their sum."""
+    """Convert a quiz draft to an `Assignment`, without its questions.
+
+    If `points` is 0, the quiz is worth the sum of its questions.
+    """
     return Assignment(
         draft.title,
         draft.text,
@@ -135,7 +138,7 @@ def outline(draft: QuizDraft, zone: str) -> Assignment:
 
 
 def as_quiz_draft(content: Assignment, plan: QuizPlan) -> QuizDraft:
-    """Return the draft that has this `outline` and these questions."""
+    """Combine an assignment's details with a choice of questions into a quiz draft. Inverts `outline`."""
     return QuizDraft(
         content.title,
         content.text,
@@ -243,7 +246,10 @@ async def _schedule(
 
 
 async def _keep_category(bank: ItemBank, rule: GradeItemRule, stable_id: int) -> None:
-    """Give a quiz's first stable ID the rule that it had under its plan ID."""
+    """Save a quiz's grading rule, such as its category, under the stable ID that it has just been given.
+
+    Until a quiz is first scheduled or published, the rule is stored under its plan ID.
+    """
     rule = replace(rule, item=stable_id)
     if rule != GradeItemRule(stable_id):
         await save_item_rule(bank.session, bank.course, rule)
