@@ -12,7 +12,10 @@ _ACTIVITY_AREAS: Final = Changes.SUBMISSIONS | Changes.PROGRESS
 
 
 class ChangeScope(NamedTuple):
-    """The `Changes` flags of one command and the IDs that it is confined to. None means any."""
+    """The areas that one command changed, and the course, assignment and student that it affected.
+
+    An ID of None means that any may be affected.
+    """
 
     areas: int
     course: int | None = None
@@ -21,7 +24,7 @@ class ChangeScope(NamedTuple):
 
 
 class ChangeSet:
-    """An immutable set of scopes. It is false if nothing changed.
+    """An immutable set of `ChangeScope` values, which says what data has changed. It is falsy if empty.
 
     It may overstate a change but never omits one: beyond `MAX_SCOPES`, scopes are widened to whole
     assignments, and then to the whole school.

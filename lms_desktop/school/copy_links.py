@@ -8,10 +8,11 @@ from lms_desktop.school.schema import Numbers
 
 
 class CopyLinks(RecordContent):
-    """The other courses that an item was posted to or from. Its slot is the plan ID, which all copies share.
+    """The other courses that have a linked copy of an item, because staff posted it to several courses.
 
-    A course copy or an import keeps plan IDs too, so only this record makes two items copies of each other.
-    Neither of those includes it.
+    The record's slot is the item's plan ID, which all the copies share. A shared plan ID alone does not link
+    two items, because copying or importing a whole course also preserves plan IDs. Course copies and imports
+    omit this record.
     """
 
     TYPE = "copy-links"

@@ -58,7 +58,10 @@ Absences = tuple[tuple[int, int], ...]
 
 
 def enforced_due(due: int, absences: Absences) -> int:
-    """Return the due date after which work is missing or loses points: none, if it fell in an absence."""
+    """Return `due`, or `NO_DUE_DATE` if the student was not enrolled in the course at that time.
+
+    Work counts as missing or loses points only after the returned date.
+    """
     return NO_DUE_DATE if absences and any(start <= due < end for start, end in absences) else due
 
 
@@ -73,7 +76,7 @@ def end_of_minute(due: int) -> int:
 
 
 def days_late(due: int, submitted: int | None) -> int:
-    """Count the started days between a due date and a submission's cluster time, if it has one."""
+    """Return how many days late a submission is, rounded up. It is 0 if `submitted` is on time or None."""
     if submitted is None or not has_passed(due, submitted):
         return 0
     return (submitted - end_of_minute(due)) // DAY + 1
@@ -103,7 +106,10 @@ class Availability:
 
     @property
     def transitions(self) -> list[int]:
-        """The minutes at whose end the work opens, becomes overdue or closes."""
+        """The times (Unix ms) at which the work opens, becomes overdue or closes.
+
+        Each change takes effect at the end of the minute that contains the time.
+        """
         opening = None if self.opens is None else self.opens - 1
         return [time for time in (opening, self.deadline.due, self.closing) if time is not None]
 
@@ -116,18 +122,18 @@ class Availability:
         return self.closing is not None and has_passed(self.closing, now)
 
     def is_closed_by_staff(self, now: int) -> bool:
-        """Return whether staff have closed it, and the student has no unexpired extension."""
+        """Return whether staff have closed the assignment, and the student has no unexpired extension."""
         if self.extension is None or has_passed(self.extension, now):
             return self.closed
         extends_due_date = self.deadline.reason is DeadlineSource.EXTENSION
         return self.closed and not (extends_due_date or self.closing != self.closes)
 
     def has_closed(self, now: int) -> bool:
-        """Return whether it is too late, for either reason."""
+        """Return whether staff have closed the assignment, or the student's closing date has passed."""
         return self.is_closed_by_staff(now) or self.is_past_closing(now)
 
     def is_open(self, now: int) -> bool:
-        """Return whether it is neither too early nor too late."""
+        """Return whether the student may submit at `now`: the assignment has opened and has not closed."""
         return not (self.is_upcoming(now) or self.has_closed(now))
 
 

@@ -47,16 +47,17 @@ class ItemPlaintext(Record):
 
     @property
     def padding_size(self) -> int:
-        """The length in bytes that selects the padding bucket.
+        """The length in bytes that this plaintext counts as having when it is padded for encryption.
 
         MessagePack writes small numbers in fewer bytes. Numeric and absent fields count at full width, so
-        points, dates and student numbers never move a record into another bucket.
+        points, dates and student numbers never move a record into another padded size, which would reveal
+        something about them.
         """
         numbers = (value for value in astuple(self) if value is None or isinstance(value, int))
         return full_size(self) + sum(_MAX_INT_BYTES - len(encode(value)) for value in numbers)
 
     def padding_size_at(self, rules_version: int) -> int:
-        """Return the `padding_size` for a school on this version, whose apps must all pad alike."""
+        """Return the `padding_size` to use under a rules version, so that all apps in a school pad alike."""
         return self.padding_size
 
 
@@ -88,7 +89,8 @@ class EncryptedItem(Record):
         commitment: The commitment to the item key.
         staff: Wrapped for the current key of `group`, or of the course if that is None.
         student: None if the student may not read the item.
-        erasure_stamp: Shows that it was written after its student's erasure, if they have had one.
+        erasure_stamp: The log index of the newest erasure that the author knew of. It shows whether the item
+            was written after its student's data was erased.
     """
 
     ciphertext: Annotated[bytes, length_range(1, limits.MAX_CIPHERTEXT_BYTES), Erasable(ERASED_CIPHERTEXT)]
@@ -102,7 +104,10 @@ class EncryptedItem(Record):
 EVERYONE = 0
 """The recipient of a public item. Its item key is stored unwrapped."""
 EMBARGOED = -1
-"""Stands for `EVERYONE` while the item key is masked. See `courses.embargo`."""
+"""The special recipient ID of an item that becomes public when its draft is published.
+
+Until then, the item's key is masked. See `courses.embargo`.
+"""
 
 register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_items (
@@ -159,7 +164,8 @@ def validate_encrypted_item(db: Database, course: int, student: int, item: Encry
     """Reject the command unless the item is wrapped for key generations that exist.
 
     An older generation, or any group of the course, is accepted because the author may have been offline. The
-    queries in `rewrap` find such items. An item from before the erasure of `student`, if not 0, is rejected.
+    queries in `rewrap` find such items. Unless `student` is 0, an item that was written before that student's
+    data was erased is rejected.
     """
     require_written_after_erasure(db, student, item.erasure_stamp)
     if item.group is None:
@@ -217,7 +223,11 @@ def store_item(  # noqa: PLR0913
 
 
 def set_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
-    """Add or replace a recipient's key. An erased item gets a placeholder, as if it were erased later."""
+    """Add or replace the wrapped key with which a recipient decrypts an item.
+
+    If the item is erased, a placeholder is stored instead, so the result is the same as if the erasure had
+    come afterwards.
+    """
     db.execute(
         "INSERT OR REPLACE INTO school_item_recipients "
         "SELECT item, ?, ?, iif(staff_wrapped_key = x'00', x'00', ?) FROM school_items WHERE item = ?",
@@ -245,7 +255,10 @@ _erase_content = column_eraser(
 
 
 def erase_items(db: Database, positions: Sequence[int]) -> None:
-    """The `EraseFunction` of a command whose only content is an item."""
+    """Blank the ciphertexts and keys of the items that were created at these log indexes.
+
+    This is the `EraseFunction` of commands whose only content is an encrypted item.
+    """
     _erase_content(db, positions)
     items = execute_for_entries(db, "SELECT item FROM school_items WHERE position", positions)
     db.executemany("UPDATE school_item_recipients SET wrapped_key = x'00' WHERE item = ?", items)

@@ -1,4 +1,7 @@
-"""What imports have added to a course, which tells deleted items from those that were never imported."""
+"""Records what has been imported into a course.
+
+A later import can then tell an item that staff deleted from one that was never imported.
+"""
 
 from typing import Annotated, Final
 
@@ -14,7 +17,8 @@ MAX_IMPORTED_KEYS: Final = 5_000
 class ImportHistory(RecordContent):
     """The plan IDs of imported items, and the first 48 bits of the `content_key` of imported questions.
 
-    Records are immutable and have random slots. A course's history is their union, and a copy has none.
+    Records are immutable and have random slots. A course's import history is the union of all its records.
+    Copying a course does not copy them.
     """
 
     TYPE = "import-history"

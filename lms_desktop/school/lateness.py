@@ -14,18 +14,18 @@ _SECOND = timedelta(seconds=1)
 
 
 class GrantedTime(NamedTuple):
-    """The effect of the time that staff granted on one student's attempts at one quiz.
+    """How the extra time that staff granted moves back one student's submission times for one quiz.
 
     Attributes:
-        times: For each submission, when it was submitted and when it counts as submitted.
-        is_incomplete: The student's extra time cannot be decrypted, so the second times may be too late.
+        times: (actual time, time that counts for lateness) of each submission.
+        is_incomplete: The student's extra time cannot be decrypted, so the times that count may be too late.
     """
 
     times: tuple[tuple[int, int], ...] = ()
     is_incomplete: bool = False
 
     def counted_time(self, submitted: int) -> int:
-        """Return when work counts as submitted."""
+        """Return the time that counts for lateness, after deducting granted time from `submitted`."""
         return dict(self.times).get(submitted, submitted)
 
 
@@ -35,10 +35,11 @@ NO_GRANTED_TIME = GrantedTime()
 def count_late_days(
     policy: LatePolicy, due: int, submitted: int | None, granted: GrantedTime = NO_GRANTED_TIME
 ) -> int:
-    """Count the started days from a due date to a submission, if it has a time.
+    """Return how many days late work is under a late policy, rounded up. It is 0 if `submitted` is None.
 
     The count pauses from midnight to midnight on the days that the policy skips. So with weekends skipped,
-    the first day after Friday 09:00 ends on Monday at 09:00, and the first after Friday 23:59 is Monday.
+    work that is due on Friday at 09:00 is one day late until Monday at 09:00. Work that is due on Friday at
+    23:59 is one day late throughout Monday.
     """
     if submitted is None:
         return 0
@@ -53,7 +54,10 @@ def count_late_days(
 
 
 def _wall_clock(moment: int, zone: str) -> datetime:
-    """Return the naive local time. It stands still while an hour repeats, so lateness never decreases."""
+    """Convert Unix time in ms to naive local time.
+
+    When daylight saving ends and an hour repeats, the result stands still, so that lateness never decreases.
+    """
     while (local := to_local(moment, zone)).fold:
         moment -= MINUTE
     return local.replace(tzinfo=None)

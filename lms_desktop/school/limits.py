@@ -6,7 +6,10 @@ MAX_TITLE_LENGTH = 200
 MAX_COURSE_CODE_LENGTH = 40
 MAX_TEXT_LENGTH = 20_000
 MAX_PAGE_LENGTH = 50_000
-"""A page must also fit in `MAX_BODY_BYTES`, which is reached first in non-Latin scripts."""
+"""The maximum number of characters in a page.
+
+A page must also fit in `MAX_BODY_BYTES`, which is reached first in non-Latin scripts.
+"""
 MAX_LINK_LENGTH = 2_000
 MAX_HOST_LENGTH = 253
 MAX_ZONE_LENGTH = 64
@@ -23,9 +26,9 @@ MAX_FILE_PATTERNS = 32
 MAX_UPLOAD_BYTES = 200_000_000
 """The largest file that the app accepts."""
 MAX_IMAGE_BYTES = 5_000_000
-"""An image in course content, after it has been scaled down."""
+"""The maximum size of an image in course content, after it has been scaled down."""
 MAX_IMAGES = 20_000
-"""Per course."""
+"""The maximum number of images per course."""
 MAX_BLOB_BYTES = 1 << 32
 MAX_KEPT_REJECTIONS = 20  # per student, until staff decide
 STUDENT_QUOTA_BYTES = 20_000_000_000
@@ -45,19 +48,25 @@ MAX_COHORTS = 5_000
 MAX_COHORT_MEMBERS = 10_000
 MAX_STAFF = 100
 MAX_GROUPS = 16
-"""Per course. One command rotates every group's key, which also limits the assistants per group."""
+"""The maximum number of groups per course.
+
+The new keys of all groups must fit in one command, which also limits the assistants per group.
+"""
 MAX_ASSISTANTS = 10
 MAX_REWRAPS_PER_COMMAND = 128
 MAX_OVERRIDES = 5_000
-"""Per assignment, including superseded ones. A student's app trial-decrypts each one once."""
+"""The maximum number of extensions and exemptions per assignment, including superseded ones.
+
+A student's app tries to decrypt each of them once, to find its own.
+"""
 MAX_OVERRIDE_BYTES = 2_088
 MAX_COMMENTS = 500
-"""Per comment bank."""
+"""The maximum number of comments in a comment bank."""
 MAX_COMMENT_BYTES = 8_232
 MAX_DRAFTS = 2_000
-"""Per course."""
+"""The maximum number of drafts per course."""
 MAX_PLAN_ENTRIES = 7_000
-"""Per course, including deleted ones. One command can name them all."""
+"""The maximum number of entries in a course plan, including deleted ones. All their IDs fit in a command."""
 COURSE_COLOURS = 8
 MAX_SCHEDULE_RECIPIENTS = 16
 """Storage nodes that can decrypt a scheduled draft."""
@@ -74,7 +83,10 @@ MAX_RETAINED_MACHINES = 2_000
 MAX_CLONES = 8
 """Machines that may join with the key of the machine whose disk they were cloned from."""
 MAX_GUESTS = 500
-"""Concurrent guests per room. Every computer there has the token, and each guest costs connections."""
+"""The maximum number of concurrent guest machines per room.
+
+Every computer in the room has the join token, and each guest uses network connections.
+"""
 
 CONVERSATION_ID_BYTES = 16
 DEFAULT_QUESTIONS_PER_HOUR = 60
@@ -94,7 +106,7 @@ MAX_POSTS = 200
 MAX_POST_LENGTH = 8_000
 MAX_TOPIC_POST_LENGTH = 6_000
 MAX_TOPIC_POST_BYTES = 24_616
-"""The longest post in any script, after padding and encryption."""
+"""The size of the longest discussion post in any writing system, after padding and encryption."""
 MAX_STUDENT_TOPIC_VERSIONS = 100
 """Posts, replies and edits per student and topic."""
 MAX_STAFF_TOPIC_VERSIONS = 2_000

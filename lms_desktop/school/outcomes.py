@@ -189,7 +189,7 @@ class Outcome(IntEnum):
 
     @property
     def text(self) -> Text:
-        """The same explanation, for another process to translate."""
+        """The untranslated explanation of this outcome, for another process to translate."""
         code = _MESSAGES[self]
         return translatable(code, limit=_LIMITS[self]) if self in _LIMITS else translatable(code)
 

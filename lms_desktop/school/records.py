@@ -2,6 +2,10 @@
 
 A type is a subclass of `RecordContent`. Each `RecordAddress` of a type is a last-writer-wins register that
 keeps a bounded history. Nodes see a record's type, address, author and padded size, but not its content.
+
+An address consists of a course, an assignment, a student and a *slot*. The slot is an integer whose meaning
+each type chooses, such as a term's ID or a random number. To *release* a version is to give a student its
+key.
 """
 
 from collections.abc import Mapping, Sequence
@@ -99,11 +103,14 @@ class Readers(Enum):
     RELEASED = auto()
     """The students to whom a version has been released."""
     WITH_GRADE = auto()
-    """Like `RELEASED`, and releasing the student's grade for the assignment releases it too."""
+    """Like `RELEASED`, but the record is also released when the student's grade for the assignment is."""
     OTHER_COURSE = auto()
-    """The instructors of its `RecordContent.reading_course`, which must be active instead of its own."""
+    """The instructors of another course, which `RecordContent.reading_course` names.
+
+    That course must be active, but the record's own course may be archived.
+    """
     EVERYONE = auto()
-    """It is as public as an assignment's instructions. For a draft, that is once it is published."""
+    """Anyone, as for an assignment's instructions. A draft's record becomes readable on publication."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +122,7 @@ class RecordPolicy:
         changes: The areas whose views reload when a record changes.
         per_student: Each record is about one student, and is erased with their data.
         versions: How many versions to keep. The newest released one is kept in addition.
-        max_slots: The limit per course, assignment and student.
+        max_slots: The maximum number of records per course, assignment and student.
         copied: Course copies include it.
         audited: Saves appear in the audit log.
         allows_archived: It can be saved in an archived course.
@@ -136,7 +143,7 @@ class RecordPolicy:
 
     @property
     def is_releasable(self) -> bool:
-        """Whether staff decide when students may read it."""
+        """Whether students can read records of this type only after staff release them."""
         return self.readers in (Readers.RELEASED, Readers.WITH_GRADE)
 
 
@@ -148,15 +155,18 @@ class RecordContent(ItemPlaintext):
 
     POLICY: ClassVar[RecordPolicy]
     REMOTE: ClassVar[bool] = False
-    """Students who may read it may also do so through the gateway."""
+    """Whether students who may read a record of this type may also do so from home, through the gateway."""
     REMOTE_HISTORY: ClassVar[bool] = False
-    """They may also list its earlier versions there."""
+    """Whether students may also list a record's earlier versions from home."""
     STUDENT_RESTORABLE: ClassVar[bool] = False
-    """Its student may restore it after a disaster recovery although it is not audited."""
+    """Whether a student may restore such a record after a disaster recovery, even if it is not audited."""
     MERGED: ClassVar[bool] = False
-    """Readers merge all its versions, so apps never drop one in favour of a newer one."""
+    """Whether readers merge all of a record's versions, so that apps must not drop one for a newer one."""
     OUTLIVES_AUTHOR: ClassVar[bool] = False
-    """Others depend on it, so erasing its author keeps it, as for every per-student record."""
+    """Whether the record is kept when its author's data is erased, because other people depend on it.
+
+    Per-student records that staff wrote are always kept in that case.
+    """
 
     def __init_subclass__(cls) -> None:
         if "TYPE" in vars(cls):
@@ -170,16 +180,22 @@ class RecordContent(ItemPlaintext):
 
     @classmethod
     def is_remote_for(cls, db: Database, assignment: int) -> bool:
-        """Return whether `REMOTE` applies to the records of an assignment."""
+        """Return whether `REMOTE`, which allows reading from home, applies to this assignment's records."""
         return True
 
     def reading_course(self, slot: int) -> int:
-        """Return the course that a `Readers.OTHER_COURSE` record is for. By default, its ID is the slot."""
+        """Return the course whose instructors may read this `Readers.OTHER_COURSE` record.
+
+        By default, the record's slot is that course's ID.
+        """
         return slot
 
     @classmethod
     def allowed_reading_course(cls, db: Database, address: "RecordAddress") -> int:
-        """Return the only `reading_course` that nodes accept. It may reject the save, like `validate`."""
+        """Return the only other course with which nodes allow the record at `address` to be shared.
+
+        Like `validate`, an override may raise `RuleViolationError` to reject the save.
+        """
         return address.slot
 
 
@@ -205,7 +221,10 @@ class RecordBlob(Record):
 
 
 def blob_file_key(key: bytes) -> FileKey:
-    """Derive a `RecordBlob`'s chunk key. It has no context, so versions and copies can share the blob."""
+    """Derive the key that encrypts the chunks of a `RecordBlob`.
+
+    The key is not bound to a course or command, so versions and copies of a record can share the blob.
+    """
     return FileKey(key, EncryptionContext("recordfile", 0, 0, 0, b"", 0))
 
 
@@ -237,9 +256,11 @@ class RecordSave(Command):
         disclosed_key: The item key, only for public types.
         linked_blobs: The manifests of further blobs that the record refers to. Versions can share them.
         linked_bytes: Their total size, for the quota. Rules cannot use the manifests, which are erasable.
-        edited_at: When it was edited. It is dropped if its author's later edit arrived first.
+        edited_at: When the edit was made. The save is dropped if a later edit by the same author arrived
+            first.
         embargo: The `embargo_id` of a draft's secret, with which ``disclosed_key`` is masked.
-        parts: The IDs of what this version contains, for rules that must know: a script's pages.
+        parts: The IDs of the scanned pages that this version contains or refers to. They are not encrypted,
+            because rules check them.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -287,7 +308,8 @@ class RecordShare(Command):
     """Atomically add recipients to versions of records (course staff). Obsolete versions are skipped.
 
     Attributes:
-        requires: Items, such as a grade, that each recipient must already have a key to, or get one here.
+        requires: Items, such as a grade, that each recipient must be able to decrypt once this command has
+            been applied. Otherwise the command is rejected.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -307,7 +329,7 @@ class RecordDelete(Command):
 
 
 class RecordSeen(Command):
-    """Record that its student has read a version, which clears its notification on every computer."""
+    """Mark a version of a record as read by its student, which clears the notification on every computer."""
 
     TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
@@ -375,7 +397,7 @@ def _find_version(db: Database, course: int, item: int) -> tuple[str, RecordAddr
 
 
 def linked_blob_manifests(db: Database) -> list[bytes]:
-    """Return the blobs that the kept versions link to."""
+    """Return the manifest hashes of the blobs that any retained version of a record refers to."""
     rows = db.execute("SELECT manifest FROM school_linked_blobs")
     return list(dict.fromkeys(manifest for (manifest,) in rows))
 
@@ -414,7 +436,7 @@ def delete_version(db: Database, item: int) -> None:
 
 
 def delete_versions_with_part(db: Database, record_type: str, address: RecordAddress, part: int) -> list[int]:
-    """Delete the versions of a record that list `part`, and return the IDs of all that were deleted.
+    """Delete a record's versions that contain `part`, a scanned page's ID, and return the deleted IDs.
 
     Earlier versions that were never released go too, so that none of them becomes the newest again.
     """
@@ -435,7 +457,9 @@ def find_released_version(db: Database, record_type: str, address: RecordAddress
 
 
 def withdraw_released_with_grade(db: Database, address: RecordAddress, *, keep: str) -> None:
-    """Remove a student's keys to their `Readers.WITH_GRADE` records of an assignment, except one type's.
+    """Take back a student's access to the records that were released with their grade for an assignment.
+
+    Records of the type `keep` stay readable.
 
     Staff keep the records, and releasing the grade again shares them again.
     """
@@ -535,7 +559,10 @@ def _store_content(db: Database, command: RecordSave, ctx: CommandContext, item:
 def _prune_versions(
     db: Database, policy: RecordPolicy, earlier: list[_Version], *, is_released: bool
 ) -> None:
-    """Make room for a new version. Unless it is released, keep the one that the student can see."""
+    """Delete a record's oldest versions to make room for a new one.
+
+    Unless the new version `is_released`, the version that the student currently sees is kept.
+    """
     visible = None if is_released else next((version for version in earlier if version.is_released), None)
     for version in earlier[policy.versions - 1 :]:
         if version is not visible:
@@ -670,7 +697,7 @@ def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext)
 
 @rule(RecordSeen, 304, N_("{who} tried to mark a record as read."), N_("{who} read a record."), since=2)
 def _apply_record_seen(db: Database, command: RecordSeen, ctx: CommandContext) -> RuleResult:
-    """Accept even a version that was replaced or deleted while the command was waiting."""
+    """Mark a version as read, even if it was replaced or deleted while the command was queued."""
     sql = "SELECT course, student FROM school_items WHERE item = ?"
     course, student = require_row(db, Outcome.UNKNOWN_ITEM, sql, (command.item,))
     require(student == ctx.author, Outcome.NOT_OWNER)
@@ -707,7 +734,7 @@ class RecordRow(EncryptedRow):
         item: The version's ID.
         conflicting: It replaced a colleague's version that its author had not seen.
         is_released: At least one student has its key.
-        released_at: When the first one got it.
+        released_at: When the version was first released to a student.
     """
 
     item: int
@@ -806,7 +833,7 @@ def list_records(  # noqa: PLR0913
 
 @query
 def list_stranded_records(db: Database, course: int) -> list[RecordRow]:
-    """Return the current versions that are still under embargo although their assignment is published.
+    """Return the public records that are still unreadable although their assignment has been published.
 
     That happens if a computer that has not seen the school adopt rules version 2 edits or publishes a draft.
     """

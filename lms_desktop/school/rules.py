@@ -163,7 +163,10 @@ class RuleViolationError(Exception):
 
 RuleFunction = Callable[[Database, Any, CommandContext], RuleResult]
 EraseFunction = Callable[[Database, Sequence[int]], None]
-"""Blanks the rows created at the given log indexes, leaving what replaying the tombstones would."""
+"""A function that blanks the content of the rows that were created at the given log indexes.
+
+The result must equal that of replaying the entries in their erased form.
+"""
 
 
 @dataclass(slots=True)
@@ -425,7 +428,11 @@ def _dispatch(db: Database, kind: int, body: bytes, ctx: CommandContext) -> Rule
 
 
 def decode_command(db: Database, kind: type[Command], body: bytes) -> Command:
-    """Decode a command. Until the rules version allows an addition, reject it as an older build does."""
+    """Decode a command, or raise `RuleViolationError`.
+
+    A field or value that is newer than the school's active rules version is rejected, so that new and old
+    builds reach the same outcome.
+    """
     try:
         command = decode(kind, body)
     except WireError as error:
@@ -489,7 +496,7 @@ def rolled_back(db: Database) -> Iterator[None]:
 def dry_run(db: Database, kind: int, body: bytes, ctx: CommandContext) -> int:
     """Return the outcome code that a verified command would get now, without changing the tables.
 
-    No attestations and one voter in `ctx` skip only the attestation check.
+    To skip the check of storage attestations, pass a `ctx` with one voter and no attestations.
     """
     with rolled_back(db):
         return apply_command(db, kind, body, ctx).code

@@ -116,19 +116,29 @@ class Trait(Flag):
 
     NONE = 0
     RECEIPT = auto()
-    """Commits with its storage attestations and gets a receipt."""
+    """The command commits together with proof that storage nodes have its files, and gets a receipt."""
     COURSE_FILES = auto()
-    """Its blob is not encrypted, and it commits before the blob is replicated if peers can download it."""
+    """The command's blob is not encrypted.
+
+    If peers can download from the author's machine, the command commits without waiting for the blob to be
+    replicated.
+    """
     RESTORABLE = auto()
-    """Its author may sign it again if a disaster recovery loses it."""
+    """The command's author may sign it again if a disaster recovery loses it."""
     KEEPS_ID = auto()
-    """Restored under its original ID if that is free, because keys, files or submissions are bound to it."""
+    """After a disaster recovery, the command is restored under its original ID if that ID is still unused.
+
+    Keys, files or submissions are bound to the ID.
+    """
     STUDENT_RESTORABLE = auto()
-    """Also offered for restoring if its author is a student."""
+    """Students too are offered to restore the command if a disaster recovery loses it."""
     RESENT = auto()
-    """The outbox resends it after a recovery. It must name no other person, and no token or log index."""
+    """The outbox resends the command automatically after a disaster recovery.
+
+    It must not name another person, a token or a log index, because a recovery can reuse those numbers.
+    """
     BOOKKEEPING = auto()
-    """Its loss is not reported to its author."""
+    """The command is routine, so its author is not told if it is lost or rejected."""
 
 
 class AttachedBlob(Record):

@@ -1,6 +1,7 @@
 """Attendance: one record per lesson, for the course's instructors (ADR 0059).
 
-Each version of the record holds the marks that one save changed. `client.attendance.merging` combines them.
+A mark is one student's attendance status. Each version of the record holds only the marks that one save
+changed. `client.attendance.merging` combines the versions.
 """
 
 from enum import IntEnum
@@ -23,13 +24,20 @@ MAX_LESSONS: Final = 10_000
 MAX_LESSONS_PER_DAY: Final = 99
 MAX_SAVES_PER_LESSON: Final = 200
 SLOTS_PER_DAY: Final = MAX_LESSONS_PER_DAY + 1
-"""A slot is a day's proleptic Gregorian ordinal times this, plus the lesson's number on that day."""
+"""The multiplier that packs a date and a lesson number into one integer, the slot of the lesson's record.
+
+``slot = day.toordinal() * SLOTS_PER_DAY + lesson_number``.
+"""
 _LAST_DAY: Final = 3_652_059  # 31 December 9999
 _IN_COURSE: Final = "course = ? AND type = ? AND assignment = 0 AND student = 0"
 
 
 class Mark(IntEnum):
-    """A student's attendance at a lesson. Every value encodes to one byte, as None does."""
+    """A student's attendance status at a lesson.
+
+    Every value encodes to one byte, as None does, so the size of an encrypted record does not reveal the
+    marks.
+    """
 
     UNMARKED = 0
     PRESENT = 1
@@ -39,7 +47,7 @@ class Mark(IntEnum):
 
 
 class LessonAction(IntEnum):
-    """What a version of a lesson's record does."""
+    """The kind of change that one save makes to a lesson's attendance."""
 
     MARK = 1
     DELETE = 2
@@ -54,10 +62,12 @@ class StudentMark(Record):
 
 
 class LessonChange(RecordContent):
-    """One save of a lesson's attendance. Its size depends only on the class list and on earlier saves.
+    """One save of a lesson's attendance.
+
+    The record's size depends only on the class list and on earlier saves, so it reveals no student's status.
 
     Attributes:
-        seen: The versions that its author had seen. For `UNDO_DELETE`, the deletion.
+        seen: The IDs of the earlier saves that the author had seen. For `UNDO_DELETE`, the deletion to undo.
         marks: For `MARK`, an entry for every student who was enrolled on that day.
         log_time: The cluster time when marking began, in Unix ms. With `erasure_stamp`, it tells whether
             the marks predate a student's erasure.
@@ -78,7 +88,10 @@ class LessonChange(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Require a lesson's slot, and reject a save that would prune an earlier one with its marks."""
+        """Reject a save whose slot is not a valid day and lesson number, or whose lesson has too many saves.
+
+        Beyond `MAX_SAVES_PER_LESSON`, the oldest save would be dropped, and its marks would be lost.
+        """
         ordinal, number = divmod(command.slot, SLOTS_PER_DAY)
         require(command.assignment is None, Outcome.INVALID)
         require(number >= 1 and 1 <= ordinal <= _LAST_DAY, Outcome.INVALID)
@@ -98,7 +111,7 @@ def list_lesson_changes(db: Database, course: int, first_slot: int, last_slot: i
 
 
 class LessonSlotRow(Row):
-    """A lesson that has been saved. It may be deleted."""
+    """The slot (day and lesson number) of a lesson with saved attendance, even if it was later deleted."""
 
     slot: int
 

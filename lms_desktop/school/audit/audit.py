@@ -60,8 +60,9 @@ from lms_desktop.wire import Record
 class Purge(Command):
     """Permanently erase the text, ciphertexts, keys and files of log entries (administrators).
 
-    The entries' existence, authors and effects remain. A machine may purge only grants that have ended,
-    deleted scans, and content that predates its person's erasure.
+    The entries' existence, authors and effects remain. A machine may also sign this command, but only to
+    erase expired or revoked device grants, deleted scans, and content that was written before its person's
+    data was erased.
 
     Attributes:
         entries: Log indexes in ascending order. There may be none if `person` is set.
@@ -79,7 +80,10 @@ class Purge(Command):
 
 
 class Checkpoint(Command):
-    """A staff member's statement that the log they verified has this head at this index and epoch."""
+    """A staff member's signed statement of the log's head hash at one index and epoch.
+
+    If the cluster's log has another hash there, the staff member has been shown a different history (a fork).
+    """
 
     TRAITS = Trait.BOOKKEEPING
 
@@ -120,7 +124,11 @@ WHERE s.person = ? AND o.position
 def _require_purge_permission(
     db: Database, command: Purge, ctx: CommandContext, *, is_automatic: bool
 ) -> None:
-    """Administrators may erase anything, machines what is due, and staff their courses' overrides."""
+    """Reject a purge unless its author may erase all of its entries.
+
+    Administrators may erase anything. Machines may erase ended device grants and entries that are scheduled
+    for erasure. Staff may erase the extensions and exemptions of their own courses.
+    """
     if not is_automatic and role_of(db, ctx.author) is Role.ADMINISTRATOR:
         return
     require(command.person is None, Outcome.NOT_ADMINISTRATOR)
@@ -178,7 +186,11 @@ def _erasable_kinds_sql() -> str:
 
 
 def _mark_erasure(db: Database, person: int, ctx: CommandContext) -> None:
-    """Fence off content that is still waiting, and schedule what arrived after the purge was prepared."""
+    """Record that all of a person's content is erased, including content that the purge does not list.
+
+    Older commands that are still queued on some computer will be rejected. Entries that committed after the
+    purge was prepared are scheduled for an automatic purge.
+    """
     set_erasure_mark(db, person, ctx.index)
     unerased = _UNERASED_CONTENT.format(kinds=_erasable_kinds_sql(), scans=STUDENT_SCANS_SQL)
     for (index,) in db.execute(unerased, {"person": person}).fetchall():
@@ -382,24 +394,28 @@ def list_erasures(db: Database) -> list[ErasureRow]:
 
 
 class LastErasureRow(Row):
-    """The time, in Unix ms, and the `erasure_mark` of a person's latest erasure. Both are 0 without one."""
+    """When a person's data was last erased, as a Unix time in ms and as a log index (``mark``).
+
+    Both are 0 if their data was never erased.
+    """
 
     person: int
     timestamp: int
     mark: int
 
     def covers(self, log_time: int, stamp: int) -> bool:
-        """Return whether an autosave was written before it.
+        """Return whether an autosave was written before this erasure, and so must be erased too.
 
-        The stamp decides when clocks were wrong. The time decides for erasures that left no mark, and for
-        stamps from a history that a disaster recovery abandoned.
+        `stamp` is the log index of the newest erasure that the autosave's writer knew of, which is reliable
+        even if clocks were wrong. `log_time` (Unix ms) is compared too, because erasures under rules version
+        1 recorded no index, and a stamp may refer to a log that a disaster recovery abandoned.
         """
         return stamp < self.mark or log_time < self.timestamp
 
 
 @query
 def list_last_erasures(db: Database, people: Numbers) -> list[LastErasureRow]:
-    """Return one row for each of these people."""
+    """Return the time and log index of each person's latest erasure, with zeros if they have had none."""
     return [
         LastErasureRow(person, last_erasure_time(db, person), erasure_mark(db, person)) for person in people
     ]

@@ -1,4 +1,4 @@
-"""Queries for everything that the ledger holds about one student, for their archive."""
+"""Queries for everything that the ledger holds about one student, for an export of their personal data."""
 
 from typing import Final, NamedTuple
 
@@ -28,7 +28,10 @@ class PersonalItemRow(EncryptedRow):
 
 @query
 def list_personal_items(db: Database, student: int, course: int) -> list[PersonalItemRow]:
-    """Return the items of every type that are neither erased nor discarded, by thread and in log order."""
+    """Return the encrypted items about a student in a course, by message thread and then in log order.
+
+    Erased and discarded items are left out.
+    """
     sql = f"""
         SELECT i.*, {ITEM_COLUMNS}, d.slot, coalesce(t.position, 0) AS thread,
             coalesce(p.name, '') AS author_name
@@ -61,7 +64,11 @@ def list_personal_courses(db: Database, student: int) -> list[PersonalCourseRow]
 
 @query
 def list_overrides_before_key(db: Database, student: int, course: int) -> list[OverrideIdRow]:
-    """Return the overrides of published work that may be the student's, but predate their current key."""
+    """Return the extensions and exemptions that may be a student's, but predate the student's current key.
+
+    An override's student is encrypted. The result therefore has every override of the course's published work
+    that was made between the creation of the account and that of its current key.
+    """
     sql = """
         SELECT o.override, o.assignment FROM school_people p
         JOIN school_person_keys k ON k.person = p.person AND k.key = p.key
@@ -73,7 +80,7 @@ def list_overrides_before_key(db: Database, student: int, course: int) -> list[O
 
 
 class PersonalScanRow(Row):
-    """A scanned page that is placed with a student, perhaps by mistake."""
+    """A scanned page of a paper test that is assigned to a student, perhaps by mistake."""
 
     assignment: int
     page: int
@@ -87,7 +94,10 @@ def list_personal_scans(db: Database, student: int, course: int) -> list[Persona
 
 
 class FactSource(NamedTuple):
-    """Reads the unencrypted `table`, aliased ``t``. All but `label` are SQL."""
+    """Describes how to select the facts about a student from one unencrypted table.
+
+    `label` names the kind of fact. The other fields are SQL fragments, in which `table` has the alias ``t``.
+    """
 
     table: str
     label: str
@@ -152,7 +162,7 @@ FACT_SOURCES: Final = (
 
 
 class PersonalFactRow(Row):
-    """Something unencrypted about a student. ``label`` is untranslated."""
+    """One unencrypted fact about a student, with its subject and time. ``label`` is not translated yet."""
 
     label: str
     subject: str

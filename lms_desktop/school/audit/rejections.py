@@ -49,7 +49,10 @@ MAX_REJECTION_ROWS: Final = 1_000
 
 
 class RejectionSeen(Command):
-    """Clear the author's notice of a rejection, and of earlier ones that are alike, on every computer."""
+    """Mark the notice about one of the author's rejected commands as read, on every computer.
+
+    Earlier notices with the same kind of command, reason, course and assignment are cleared too.
+    """
 
     TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
@@ -57,10 +60,11 @@ class RejectionSeen(Command):
 
 
 class SubmissionDismiss(Command):
-    """Decline a rejected submission, and its student's earlier ones to the same assignment (their staff).
+    """Decide not to count a submission that the ledger rejected (the student's staff).
 
-    One that has no files, or that an old key signed, says nothing about earlier files, which stay undecided.
-    Files that were kept stay in the history that staff see.
+    The student's earlier rejected submissions to the assignment are dismissed too. However, if this
+    submission has no stored files or was signed with a replaced key, earlier submissions with stored files
+    stay undecided. Stored files remain in the history that staff see.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -69,7 +73,7 @@ class SubmissionDismiss(Command):
 
 
 class UnsentWorkReport(Command):
-    """Say that work which was queued on a device cannot be sent, and stays there (students).
+    """Report that a submission cannot be sent, and remains on the student's own device (students).
 
     It is recorded like a rejected submission whose files were not kept.
 
@@ -104,13 +108,19 @@ CREATE INDEX IF NOT EXISTS school_rejections_author ON school_rejections (author
 CREATE INDEX IF NOT EXISTS school_rejections_student ON school_rejections (student);
 CREATE INDEX IF NOT EXISTS school_rejections_course ON school_rejections (course, kind);
 """)
-"""``rejection`` is the command's record ID, ``student`` whom it is about, and an absent ID is 0."""
+"""In ``school_rejections``, ``rejection`` is the rejected command's record ID.
+
+``student`` is the student whom the command is about. An ID that does not apply is 0.
+"""
 
 
 def record_rejection(
     db: Database, kind: int, body: bytes, ctx: CommandContext, result: ApplyResult, *, is_repeat: bool = False
 ) -> ApplyResult:
-    """Record that a person's command was rejected, keep it if it is their work, and add the changes.
+    """Record that a person's command was rejected, so that they can be told.
+
+    A rejected submission is also kept for staff to review, if possible. The return value is `result`, plus
+    the change flags that make apps show the notice.
 
     The caller must have verified the signature, with a former key if the code is `BAD_SIGNATURE`. Nothing is
     recorded before rules version 2, or for a command that is unreadable or will be retried.
@@ -146,7 +156,7 @@ def record_rejection(
 def _insert_rejection(
     db: Database, command: Command, ctx: CommandContext, code: int, student: int, *, is_reported: bool
 ) -> tuple[int, int]:
-    """Add the row. Return the command's course and the current ID of its assignment, each of them or 0."""
+    """Insert a rejection, and return (course ID, current assignment ID), with 0 for an absent ID."""
     assignment = _named_id(command, "assignment")
     course, current = find_assignment(db, assignment) or (_named_id(command, "course"), 0)
     insert(
@@ -187,13 +197,19 @@ def _find_student(db: Database, command: Command) -> int:
 
 
 def _named_id(command: Command, *fields: str) -> int:
-    """Return the first ID in these fields, or 0. In some commands they hold content, such as a key."""
+    """Return the first nonzero ID in the named fields of a command, or 0.
+
+    Values that are not integers are skipped, because some commands use these field names for a key.
+    """
     values = (getattr(command, field, None) for field in fields)
     return next((value for value in values if isinstance(value, int) and value), 0)
 
 
 def _predates_erasure(db: Database, command: Command, student: int) -> bool:
-    """Return whether the command has content with no stamp from after the student's erasure."""
+    """Return whether a command must be treated as written before the student's data was erased.
+
+    Only an erasure stamp from after that erasure proves otherwise (see `people.erasures`).
+    """
     stamps = (
         getattr(part, "erasure_stamp", 0)
         for part in (command, *astuple(command))
@@ -203,7 +219,10 @@ def _predates_erasure(db: Database, command: Command, student: int) -> bool:
 
 
 def is_recorded_rejection(db: Database, index: int) -> bool:
-    """Return whether `record_rejection` recorded a log entry, whose erased form then needs a tombstone."""
+    """Return whether the log entry at `index` is a rejected command that `record_rejection` recorded.
+
+    Erasing such an entry must leave a tombstone, so that replaying the log records the rejection again.
+    """
     return bool(select_int(db, "SELECT count(*) FROM school_rejections WHERE position = ?", (index,)))
 
 
@@ -247,7 +266,10 @@ def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandCont
     since=2,
 )
 def _apply_submission_dismiss(db: Database, command: SubmissionDismiss, ctx: CommandContext) -> RuleResult:
-    """Dismiss the work, even in an archived course. The student's notice appears again, to say so."""
+    """Dismiss a rejected submission, even in an archived course.
+
+    The student's rejection notice becomes unread again, so that they learn of the decision.
+    """
     sql = f"""
         SELECT course, assignment, student, position, {_IS_KEPT} AND code <> {Outcome.BAD_SIGNATURE:d}
         FROM school_rejections j
@@ -317,7 +339,7 @@ class RejectionRow(Row):
         title: The title of its assignment, even an unpublished one, or "".
         author_name: Its author's name.
         recipient_name: The name of the student whom it is about, or "" if that is nobody or its author.
-        is_kept: It is a submission whose files are stored.
+        is_kept: The command is a submission whose files are stored for staff to review.
         is_seen: Its author has cleared the notice.
         is_dismissed: Staff have declined the submission.
         is_resolved: Staff have accepted the submission, or one that the student made later counts.
@@ -381,7 +403,7 @@ WHERE {{where}}
 def list_own_rejections(db: Database, author: int) -> list[RejectionRow]:
     """Return up to `MAX_REJECTION_ROWS` of a person's rejected commands, newest first.
 
-    Those that an erasure has overtaken are left out, like the work itself.
+    Rejections from before the person's latest erasure are left out, unless an erasure was their reason.
     """
     where = (
         f"j.author = ? AND j.is_reported AND (j.position > ? OR j.code = {Outcome.WRITTEN_BEFORE_ERASURE:d})"
@@ -394,7 +416,7 @@ def list_own_rejections(db: Database, author: int) -> list[RejectionRow]:
 def list_rejected_work(db: Database, person: int) -> list[RejectionRow]:
     """Return the rejected submissions on which a staff member has yet to decide, newest first.
 
-    There is one for each student and assignment, and `MAX_REJECTION_ROWS` at most.
+    Only the newest is returned for each student and assignment, up to `MAX_REJECTION_ROWS` in all.
     """
     where = f"""j.position IN (
         SELECT max(j.position) FROM school_staff f CROSS JOIN school_rejections j ON j.course = f.course

@@ -47,23 +47,25 @@ def _apply_retention_set(db: Database, command: RetentionSet, ctx: CommandContex
 
 
 class RetentionRow(Row):
-    """The retention period, or 0 if the school has none."""
+    """How many months the school keeps the data of students who have left, or 0 if no period is set."""
 
     months: int
 
 
 @query
 def get_retention(db: Database) -> list[RetentionRow]:
-    """Return one row."""
+    """Return one row with the school's retention period in months, which is 0 if none is set."""
     return fetch_rows(RetentionRow, db.execute("SELECT months FROM school_retention")) or [RetentionRow(0)]
 
 
 class OverdueLeaverRow(Row):
-    """A student whose account was deactivated at the time ``left_at``, by the log entry ``departure``.
+    """A former student whose data has been kept for longer than the retention period.
+
+    Their account was deactivated at the time ``left_at``, by the log entry at index ``departure``.
 
     Attributes:
-        predates_recovery: A restore or disaster recovery came later. It may have lost the student's return,
-            or a change of the retention period.
+        predates_recovery: A restore or disaster recovery happened after the student left. It may have undone
+            a reactivation of the student, or a change of the retention period.
     """
 
     person: int

@@ -86,7 +86,10 @@ def cohort_members(db: Database, cohort: int) -> tuple[int, ...]:
 
 
 def students_enrolled_by(db: Database, command: Command) -> tuple[int, ...]:
-    """Return whom a command may enrol. If disaster recovery loses it, their submissions have to wait."""
+    """Return the IDs of the people whom a command may enrol in a course.
+
+    If a disaster recovery loses the command, their submissions have to wait until it is restored.
+    """
     match command:
         case CourseEnrol():
             return command.students

@@ -210,7 +210,7 @@ def _apply_announcement_withdraw(
     N_("{who} read an announcement."),
 )
 def _apply_announcement_seen(db: Database, command: AnnouncementSeen, ctx: CommandContext) -> RuleResult:
-    """Record only the first time it was read."""
+    """Mark an announcement as read by the command's author, keeping the time of the first reading."""
     course = _require_announcement(db, command.announcement)
     if course is not None:
         is_member = is_enrolled(db, course, ctx.author) or is_staff_or_assistant(db, course, ctx.author)

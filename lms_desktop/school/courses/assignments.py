@@ -76,7 +76,7 @@ class GradingType(IntEnum):
 
     POINTS = 0
     COMPLETION = 1
-    """Complete earns the points possible, and incomplete earns 0."""
+    """The work is graded as complete, which earns full points, or as incomplete, which earns 0."""
     UNGRADED = 2
     """There are no points possible, and it does not count towards the course total."""
 
@@ -88,7 +88,7 @@ class SubmissionType(IntEnum):
     FILES = 0
     TEXT = 1
     NONE = 2
-    """Reading, or an activity in class. Staff may still grade it."""
+    """Students submit nothing, as for reading or an activity in class. Staff may still grade the work."""
     DISCUSSION = 3
     """The assignment is a topic of a class discussion, and students post in it. See `school.discussions`."""
     PAPER = 4
@@ -109,9 +109,9 @@ class TopicMode(IntEnum):
 
     OPEN = 0
     APPROVE_FIRST = 1
-    """Once staff have approved it."""
+    """Classmates can read a post once staff have approved it."""
     HIDDEN_UNTIL_REVEALED = 2
-    """Once staff have revealed the topic's posts."""
+    """Classmates can read a post once staff have revealed the topic's posts."""
 
 
 class Assignment(Record):
@@ -124,10 +124,11 @@ class Assignment(Record):
         required_files: Checked by the app. The rules cannot check them, because file names are encrypted.
         required_files_only: The app accepts no other files.
         max_bytes: Maximum size of one submission.
-        scale: The product of all rescales of its grades.
+        scale: The combined factor by which staff have rescaled the assignment's grades.
         selected_only: Students are exempt unless an override says otherwise. See `client.courses.audience`.
-        opens: Until then, students can read it but cannot submit. See `deadlines.Availability`.
-        closes: After that, they need an extension.
+        opens: The opening date. Before it, students can read the assignment but cannot submit. See
+            `deadlines.Availability`.
+        closes: The closing date. After it, students need an extension to submit.
         topic_mode: Applies only to `SubmissionType.DISCUSSION`.
     """
 
@@ -152,17 +153,17 @@ class Assignment(Record):
 
     @property
     def expects_work(self) -> bool:
-        """See `SubmissionType.expects_work`."""
+        """Whether students submit anything through the app for this assignment."""
         return self.submission_type.expects_work
 
     @property
     def is_topic(self) -> bool:
-        """Whether it is a topic of a class discussion."""
+        """Whether this assignment is a topic of a class discussion."""
         return self.submission_type is SubmissionType.DISCUSSION
 
     @property
     def is_on_paper(self) -> bool:
-        """Whether students write it on paper. For a published quiz, that never changes."""
+        """Whether students write this assignment on paper. For a published quiz, this never changes."""
         return self.submission_type is SubmissionType.PAPER
 
 
@@ -270,7 +271,8 @@ class AssignmentInfo(NamedTuple):
     def availability(self, extension: int | None, arrived: int | None = None) -> deadlines.Availability:
         """Return when a student may submit, given the end of their extension (Unix ms).
 
-        Closing by hand does not affect work that had `arrived` at the gateway before.
+        `arrived` is when work from home reached the gateway. If staff closed the assignment manually after
+        that time, the assignment still counts as open for this work.
         """
         closed = self.closed_at is not None and (arrived is None or arrived >= self.closed_at)
         deadline = deadlines.effective_deadline(self.due, extension)
@@ -369,7 +371,10 @@ def _require_ordered_dates(content: Assignment) -> None:
 
 
 def _require_printable(quiz: QuizDefinition) -> None:
-    """Require that a quiz on paper discloses no key, and has no sitting to release one to."""
+    """Reject a paper quiz that publishes the key to its questions, or is in practice or exam mode.
+
+    Each of these would let students decrypt the questions.
+    """
     require(quiz.key is None and not quiz.settings.practice and not quiz.settings.exam_mode, Outcome.INVALID)
 
 
@@ -530,7 +535,8 @@ class AssignmentRow(Row):
     Attributes:
         published: When it was published.
         timestamp: When the current revision was saved.
-        stable_id: Constant from the first draft on, even if it is unpublished and published again.
+        stable_id: An ID that stays the same from the first draft on. The ordinary ID changes whenever the
+            assignment is published or unpublished.
         quiz: None unless it is a quiz.
     """
 

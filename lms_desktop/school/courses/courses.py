@@ -131,7 +131,7 @@ class GroupKeyGeneration(Record):
 
 
 class CourseSetStaff(Command):
-    """Rotate the course key and make the holders of the new generation the course's staff.
+    """Set a course's staff by rotating its key. The people who receive the new key become the staff.
 
     Departing staff also knew every group key, so ``groups`` must rotate all of them.
     """
@@ -350,7 +350,10 @@ def require_instructor(db: Database, course: int, ctx: CommandContext) -> None:
 
 
 def _check_generation(db: Database, generation: KeyGeneration, previous: int, parent_generation: int) -> None:
-    """Require a direct successor of `previous`, wrapped for the current parent key and eligible staff."""
+    """Reject a new key generation unless its number directly follows `previous`.
+
+    Its private key must also be wrapped for the current parent key, and only for people who may be staff.
+    """
     require(is_valid_encryption_key(generation.public), Outcome.INVALID)
     require(generation.number == previous + 1, Outcome.WRONG_GENERATION)
     require(generation.wrapped_for_parent.key == parent_generation, Outcome.WRONG_GENERATION)
@@ -685,7 +688,7 @@ class GroupRow(Row):
 class StaffKeyRow(Row):
     """The current public key of a ``group``'s staff, or of the course staff if that is None.
 
-    Content that is encrypted for it must be readable at the school's ``rules_version``.
+    Content that is encrypted for this key may use only the formats of the school's ``rules_version``.
     """
 
     group: int | None
@@ -758,7 +761,7 @@ def list_courses(db: Database, person: int, former: bool = False) -> list[Course
 
 
 def course_locale(db: Database, course: int) -> Locale:
-    """Return `CourseRow.locale`, or `NO_LOCALE` if there is no such course."""
+    """Return a course's language and region, or `NO_LOCALE` if there is no such course."""
     return next((row.locale for row in get_course(db, course, 0)), NO_LOCALE)
 
 

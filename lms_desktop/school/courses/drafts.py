@@ -133,8 +133,8 @@ class DraftSave(Command):
     that it has no student activity. If it no longer exists, the draft is saved as conflicting and is not
     scheduled.
 
-    It takes over the plan entry of what it replaces, or else gets ``plan_id``. That is None for an
-    announcement.
+    The draft takes the replaced item's place in the course plan. A new draft gets the entry ``plan_id``,
+    which is None for an announcement.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
@@ -160,10 +160,12 @@ class DraftDelete(Command):
 
 
 class DraftReference(Record):
-    """The draft that a command publishes, and the nonce that opens its schedule commitment.
+    """Identifies the draft that a command publishes.
+
+    For a scheduled draft, ``nonce`` lets the rule check the content against the hash that was scheduled.
 
     Attributes:
-        secret: Discloses the draft's public records. See `embargo`.
+        secret: Makes the draft's public records, such as its rubric, readable. See `embargo`.
     """
 
     draft: Number
@@ -172,7 +174,7 @@ class DraftReference(Record):
 
 
 def draft_reference(draft: int, payload: DraftContent, rules_version: int) -> DraftReference:
-    """Return the reference that publishes a draft in a school with this rules version."""
+    """Build the `DraftReference` for a publish command. It includes the embargo secret from version 2 on."""
     return DraftReference(draft, payload.nonce, embargo_secret(payload.nonce) if rules_version >= 2 else None)
 
 
@@ -282,7 +284,10 @@ _PUBLISHED_CONTENT_CHANGES = Changes.ASSIGNMENTS | Changes.MATERIALS | Changes.A
 
 
 def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[str, str, int | None]:
-    """Return (type, title, log index) of a published item, or blanks. Reject one with student activity."""
+    """Look up a published item that is about to become a draft again, and return (type, title, log index).
+
+    Return ("", "", None) if there is no such item. Reject the command if the item has student activity.
+    """
     for item_type, activity_sql in _ACTIVITY_QUERIES.items():
         sql = f"""
             SELECT r.title, r.position FROM school_{item_type}s t
@@ -349,7 +354,10 @@ def _delete_draft(db: Database, draft: int) -> None:
 
 
 def _unpublish(db: Database, item_type: str, item: int | None) -> None:
-    """Delete a published item with its revisions and read marks, and a quiz's sitting and withdrawals."""
+    """Delete a published item with its revisions and the records of who has read it.
+
+    For a quiz, also delete the lists of admitted students and withdrawn questions.
+    """
     db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
     db.execute("DELETE FROM school_revisions WHERE item = ?", (item,))
     for table in ("assignments_seen", "sittings", "withdrawn_items", "quiz_changes"):
@@ -418,8 +426,9 @@ def publish_to_course(
     remaining staff could have deleted it.
 
     Args:
-        plan_id: Its entry in the plan, unless its draft has one. None keeps it out of the plan.
-        quiz: The command's, to which a schedule commits as well.
+        plan_id: The item's entry in the course plan, unless its draft already has one. None keeps the item
+            out of the plan.
+        quiz: The command's quiz definition. Like the content, it must match what was scheduled.
     """
     signer = ctx.signer or get_principal(db, ctx.author)
     scheduled_by = None

@@ -23,7 +23,10 @@ CREATE TABLE IF NOT EXISTS school_lifted_embargoes (
 
 
 def embargo_secret(nonce: bytes) -> bytes:
-    """Derive a draft's 32-byte secret. Its nonce cannot serve, because a purge erases that from the log."""
+    """Derive the 32-byte secret that hides a draft's public records until publication.
+
+    The draft's nonce cannot be the secret itself, because a purge erases the nonce from the log.
+    """
     return tagged_hash(_SECRET_TAG, nonce)
 
 
@@ -33,7 +36,11 @@ def embargo_id(secret: bytes) -> int:
 
 
 def mask_key(key: bytes, secret: bytes, commitment: bytes) -> bytes:
-    """Mask or unmask an item key. The item's `commitment` gives each key a mask of its own."""
+    """XOR an item's encryption key with a mask derived from `secret`.
+
+    A second call restores the key. The mask also depends on the item's key `commitment`, so no two items
+    share a mask.
+    """
     mask = keyed_hash(secret, _MASK_TAG, commitment)
     return bytes(key_byte ^ mask_byte for key_byte, mask_byte in zip(key, mask, strict=True))
 
@@ -47,7 +54,10 @@ def store_embargoed_key(db: Database, item: int, embargo: int, masked_key: bytes
 
 
 def lift_embargo(db: Database, secret: bytes) -> None:
-    """Disclose the keys that are masked with a secret, and any that arrive later."""
+    """Make public the item keys that are masked with a draft's secret, now that the draft is published.
+
+    The secret is stored, so that masked keys which arrive later are disclosed too.
+    """
     embargo = embargo_id(secret)
     db.execute("INSERT OR IGNORE INTO school_lifted_embargoes VALUES (?, ?)", (embargo, secret))
     sql = """

@@ -27,7 +27,10 @@ from lms_desktop.school.schema import ERASED_HASH, AttachedBlob, Command, Conten
 
 
 class ImageUpload(Command):
-    """Store an image for a course (staff) or the whole school (administrators). ``size`` is as encrypted."""
+    """Store an image for a course (staff) or the whole school (administrators).
+
+    ``size`` is in bytes after encryption.
+    """
 
     TRAITS = Trait.RESTORABLE | Trait.COURSE_FILES
 

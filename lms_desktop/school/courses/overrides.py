@@ -63,7 +63,8 @@ class Override(Command):
         content: The student and the terms, encrypted for the course staff.
         student: The item key, wrapped for the student, with nothing that identifies the recipient.
         assistants: The item key, wrapped in the same way for the student's group.
-        permit: The commitment that an `ExtensionPermit` opens.
+        permit: A hash of the student, the new due date and a secret. The student proves their extension by
+            revealing these in an `ExtensionPermit`.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
@@ -76,7 +77,10 @@ class Override(Command):
 
 
 class ExtensionPermit(Record):
-    """A student's proof of an extension ``until`` a time. ``secret`` opens the override's commitment."""
+    """A student's proof that they have an extension to the time ``until``.
+
+    Nodes cannot decrypt overrides, so they use ``secret`` to check the claim against the override's hash.
+    """
 
     override: Number
     until: Timestamp
@@ -175,7 +179,8 @@ class OverrideIdRow(Row):
 class OverrideRow(EncryptedRow):
     """An encrypted override. Its student and group are not identified, so readers use trial decryption.
 
-    Only they can compare its ``erasure_stamp`` with the student's mark.
+    For the same reason, only a reader can tell from ``erasure_stamp`` whether the override predates an
+    erasure of the student's data.
     """
 
     override: int
@@ -185,7 +190,10 @@ class OverrideRow(EncryptedRow):
 
 
 def _may_be_own(viewer: Viewer, row: OverrideIdRow | OverrideRow) -> bool:
-    """Only trial decryption tells whose it is, so a student gets all those of their published work."""
+    """Return whether an override is for a published assignment in one of the viewing student's courses.
+
+    The node cannot tell whose an override is, so the student receives all of these and tries to decrypt each.
+    """
     rows = """school_overrides o CROSS JOIN school_assignments a ON a.assignment = o.assignment
         CROSS JOIN school_enrolments e ON e.course = o.course AND e.student = :student"""
     return viewer.exists(f"{rows} WHERE o.override = :key", row.override)
@@ -236,7 +244,7 @@ class Accommodation(Record):
 
 
 MAX_ACCOMMODATIONS = 48_000
-"""As many as fit in one message."""
+"""The most extensions and exemptions that can be passed to a query, so that they fit in one message."""
 Accommodations = Annotated[tuple[Accommodation, ...], length_range(0, MAX_ACCOMMODATIONS)]
 
 ACCOMMODATIONS_CTE = """

@@ -26,7 +26,10 @@ NO_SECTION: Final = 0
 
 
 class PlanMove(Command):
-    """Move entries as `order_after_move` describes (course staff). Unknown plan IDs are reserved."""
+    """Reorder the entries of a course plan, as `order_after_move` describes (course staff).
+
+    An unknown plan ID gets an empty entry, which holds the place of an item that does not exist yet.
+    """
 
     TRAITS = Trait.RESTORABLE
 

@@ -35,7 +35,7 @@ class ItemSummary(Row):
 
     Attributes:
         text: A heading's Markdown summary, a link's URL, or the name of the largest file.
-        size: Of all ``files``, in bytes.
+        size: The total size of the item's files, in bytes.
         due: See `Assignment`, as for the fields that follow it.
     """
 
@@ -165,7 +165,10 @@ class CompletionRow(Row):
 
 @query
 def list_completions(db: Database, course: int) -> list[CompletionRow]:
-    """Return the counts of a course's items, omitting those that nobody has completed."""
+    """Count the enrolled students who have read each material or submitted each assignment of a course.
+
+    Items that nobody has completed are omitted.
+    """
     sql = """
         SELECT record, count(*) FROM (
             SELECT m.material AS record, d.student FROM school_materials m

@@ -11,14 +11,15 @@ from lms_desktop.wire import Record, Since
 
 
 class QuizDefinition(Record):
-    """Makes an assignment a quiz.
+    """The settings and encrypted questions that make an assignment a quiz.
 
     Attributes:
-        manifest: Of the encrypted questions, ``size`` bytes that computers download like course files.
-        key: Their key, or None for an exam, whose key is released to each sitting, and for a quiz on paper,
-            whose key only staff ever have.
+        manifest: Identifies the blob of encrypted questions. It has ``size`` bytes, and computers download it
+            like a course file.
+        key: The key that decrypts the questions. None for an exam, whose key students get when staff start
+            it, and for a quiz on paper, whose key only staff ever have.
         key_slot: The slot of the `QuizAnswerKey` and `ExamKey` of these questions. Each definition that
-            replaces another has a random one, so concurrent edits cannot pair questions with another key.
+            replaces another has a random slot, so concurrent edits cannot pair questions with another key.
     """
 
     settings: QuizSettings

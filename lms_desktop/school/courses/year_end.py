@@ -15,7 +15,8 @@ MAX_COURSES = 5_000
 class YearEnd(Command):
     """Archive courses atomically, and invite their instructors to copy them (administrators).
 
-    ``awaits_roster`` marks the year end as unfinished until a later command clears it.
+    ``awaits_roster`` means that the new year's roster has yet to be imported. The year end then counts as
+    unfinished until a later command clears the flag.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -78,7 +79,10 @@ def list_ending_courses(db: Database) -> list[EndingCourseRow]:
 
 @query
 def list_copy_invitations(db: Database, person: int, since: int) -> list[CopyInvitationRow]:
-    """Return an instructor's open invitations from the year ends after `since` (Unix ms)."""
+    """Return the archived courses that an instructor is invited to copy for the new school year.
+
+    Only year ends after `since` (Unix ms) count.
+    """
     sql = """
         SELECT c.course, r.title, c.archived_at
         FROM school_staff s JOIN school_courses c USING (course)

@@ -1,9 +1,11 @@
-"""Topic keys, with which a class reads the shared versions of a topic's posts.
+"""Topic keys, with which a class decrypts the posts in a discussion topic.
 
-A topic key is the item key of an item without content. Its *holders* are students, and groups for their
-teaching assistants. A key is *outdated* once someone who must not read later posts may have it: a holder has
-left or been reset, or the staff have changed. Only a topic's newest key is used for writing, and only while
-it is not outdated.
+A topic key is stored as the encryption key of an empty encrypted item. Its *holders* are the students and the
+groups of teaching assistants for whom it has been wrapped.
+
+A key is *outdated* once someone who must not read later posts may have it: a holder has left or had their
+passphrase reset, or the staff have changed. New posts are shared only with a topic's newest key, and only
+while that key is not outdated.
 """
 
 from typing import Annotated, Any, Final
@@ -48,18 +50,19 @@ MAX_HOLDERS_PER_COMMAND: Final = 300
 
 
 class TopicKeyContent(ItemPlaintext):
-    """The empty plaintext of a topic key's item."""
+    """An empty plaintext. The key that encrypts this item serves as a discussion's topic key."""
 
     TYPE = "topic-key"
     SINCE = 2
 
 
 class TopicKeyCreate(Command):
-    """Add a key to a topic, or to the draft of one (instructors).
+    """Add a class-wide encryption key to a discussion topic or its draft (instructors).
 
     Attributes:
-        stable_id: The topic's. It takes the place of the assignment in the encryption context.
-        signature: From `sign_topic_key`, for students' paired devices.
+        stable_id: The topic's permanent ID. It takes the place of the assignment ID in the encryption
+            context.
+        signature: The result of `sign_topic_key`, with which students' paired devices verify the key.
     """
 
     TRAITS = Trait.BOOKKEEPING
@@ -78,7 +81,7 @@ class HolderKey(Record):
 
 
 class TopicKeyShare(Command):
-    """Atomically add holders to a topic key (instructors). Those who have it already are skipped."""
+    """Atomically give a topic key to more students or groups (instructors). Existing holders are skipped."""
 
     TRAITS = Trait.BOOKKEEPING
 
@@ -165,7 +168,11 @@ def _validate_holder(db: Database, course: int, entry: HolderKey) -> None:
     since=2,
 )
 def _apply_topic_key_share(db: Database, command: TopicKeyShare, ctx: CommandContext) -> RuleResult:
-    """Record even a holder who has just left: the log now has their key, so it must count as outdated."""
+    """Record the new holders of a topic key, even a student who has just left the course.
+
+    The log now contains the key wrapped for that student. Recording them marks the key as outdated, so that
+    it is not used for new posts.
+    """
     sql = "SELECT course FROM school_topic_keys WHERE key = ?"
     (course,) = require_row(db, Outcome.UNKNOWN_ITEM, sql, (command.key,))
     require_instructor(db, course, ctx)
@@ -187,7 +194,8 @@ class TopicKeyRow(EncryptedRow):
     """A topic key, wrapped for one reader if they have it. ``assignment`` is the topic's stable ID.
 
     Attributes:
-        is_outdated: See the module's description. An erased key is outdated too.
+        is_outdated: The key must not be used for new posts, because someone who has lost access may have it,
+            or because it was erased.
         holders: The students and groups who have it. Only instructors get this list.
     """
 
@@ -203,7 +211,7 @@ _CURRENT_GENERATION = """coalesce(
         CROSS JOIN school_people p ON p.person = e.student
         CROSS JOIN school_principals q ON q.number = e.student
         WHERE e.course = t.course AND e.student = h.holder AND e.active AND q.active))"""
-"""Of the key of holder ``h``. NULL for a student who has left."""
+"""SQL for the current key generation of the student or group ``h``. NULL for a student who has left."""
 # A teaching assistant gets their group's key in place of the course's.
 _KEYS = f"""
 SELECT t.key, t.signature, ei.course, ei.assignment, ei.author, ei.client_session, ei.seq, ei.timestamp,
@@ -253,10 +261,10 @@ class EligibleStudentRow(Row):
 
 @query
 def list_eligible_students(db: Database, course: int) -> list[EligibleStudentRow]:
-    """Return the enrolled students who have signed in.
+    """Return the students who can be given topic keys: those who are enrolled and have signed in.
 
-    One whose passphrase was reset is left out until their earlier topic keys have been rewrapped, which may
-    need the approval of the course's staff.
+    A student whose passphrase was reset is left out until their earlier topic keys have been rewrapped, which
+    may need the approval of the course's staff.
     """
     sql = """
         SELECT e.student, p.key, p.encryption FROM school_enrolments e

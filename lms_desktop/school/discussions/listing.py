@@ -35,9 +35,9 @@ class PostFilter(IntEnum):
     """Which of a topic's posts to list."""
 
     ALL = 0
-    """Except those of other people that are hidden."""
+    """All posts, except other people's hidden posts."""
     TO_REVIEW = 1
-    """Those that the reader moderates, and that are reported or wait for approval."""
+    """The posts that the reader moderates, and that have been reported or are waiting for approval."""
     OWN = 2
     """The reader's posts, and the replies to them."""
     HIDDEN = 3
@@ -46,7 +46,7 @@ class PostFilter(IntEnum):
 class TopicPostRow(EncryptedRow):
     """One version of a post, as one reader sees it. ``timestamp`` is when the version was written.
 
-    A post that the reader may not see is listed only if it has replies that they may, as a placeholder.
+    If the reader may see a reply but not its parent post, the parent is listed as an empty placeholder.
 
     Attributes:
         parent: The post that it replies to, by the person named `parent_name`.
@@ -58,8 +58,9 @@ class TopicPostRow(EncryptedRow):
         is_unread: It is a reply to one of the reader's posts that they have not seen.
         is_reported: The reader has reported this version.
         can_moderate: The reader is one of its moderators.
-        is_author_muted: Only moderators are told this, and the names of the `reporters` of open reports.
-        is_edited_since_report: One of those reports is about another version.
+        is_author_muted: The author may no longer post in the topic. Only moderators get this flag, and the
+            names of the `reporters` whose reports are open.
+        is_edited_since_report: An open report is about another version of the post.
         topic_key: The ID of the key that decrypts `class_key`, if the version is shared.
         page: The zero-based page of the list that it is on, out of `pages`.
     """
@@ -195,7 +196,7 @@ def list_topic_posts(
     the course sees only their own posts.
 
     Args:
-        page: Zero-based. One past the end gives the last.
+        page: The zero-based page number. A number beyond the end gives the last page.
         containing: Return the page that has this post instead, if it is listed.
     """
     params = _reader_parameters(db, assignment, reader)
@@ -228,9 +229,9 @@ def list_post_versions(db: Database, assignment: int, reader: int, post: int) ->
 
 @query
 def list_posts_by_author(db: Database, assignment: int, reader: int, author: int) -> list[TopicPostRow]:
-    """Return the newest version of each of a person's posts, for them or their moderators.
+    """Return the newest version of each post by `author`, if `reader` is the author or moderates them.
 
-    The posts that they replied to are included as the reader sees them. Each precedes its replies.
+    For context, each reply is preceded by its parent post, as the reader may see it.
     """
     matches = f"p.author = :author AND {_SEES_HISTORY}"
     params = {**_reader_parameters(db, assignment, reader), "author": author}
@@ -255,9 +256,10 @@ WHERE NOT p.is_hidden
 def list_unshared_versions(
     db: Database, assignment: int, reader: int, include_held: bool = False
 ) -> list[TopicPostRow]:
-    """Return the versions that the class should be able to read but cannot, for one of their moderators.
+    """Return the versions of posts that a moderator's app has yet to share with the class.
 
-    They are the newest ones that are not shared, and those whose topic key has been erased.
+    These are the newest versions that classmates cannot decrypt yet, and versions whose topic key has been
+    erased. With `include_held`, versions that wait for approval or for the topic to be revealed are included.
     """
     sql = f"SELECT v.version FROM {_POSTS} {_UNSHARED} AND p.assignment = :assignment ORDER BY v.position"
     rows = db.execute(sql, {"assignment": assignment, "reader": reader, "held": include_held})
@@ -272,7 +274,7 @@ class TopicIdRow(Row):
 
 @query
 def list_topics_to_share(db: Database, course: int, reader: int) -> list[TopicIdRow]:
-    """Return the topics of a course for which `list_unshared_versions` has rows."""
+    """Return a course's topics with posts that the moderator `reader` has yet to share with the class."""
     sql = f"""
         SELECT DISTINCT a.assignment FROM school_assignments a
         CROSS JOIN school_revisions r ON r.revision = a.revision
@@ -292,7 +294,10 @@ class RejectedPostRow(Row):
 
 @query(remote=Remote("author"))
 def list_rejected_posts(db: Database, assignment: int, author: int) -> list[RejectedPostRow]:
-    """Return a person's newest `MAX_REJECTED_POSTS` in a topic whose notices they have not cleared."""
+    """Return a person's rejected posts and edits in a topic, newest first, up to `MAX_REJECTED_POSTS`.
+
+    Rejections whose notice the person has cleared are left out.
+    """
     sql = f"""
         SELECT * FROM school_rejections
         WHERE author = ? AND kind IN ({TopicPost.KIND}, {TopicPostEdit.KIND})

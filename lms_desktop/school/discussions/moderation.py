@@ -30,7 +30,8 @@ class TopicMute(Command):
     """Stop a student from posting and editing in a topic, or allow it again (their staff).
 
     Attributes:
-        hides_posts: Also hide all their posts in it, including any that the author has not seen.
+        hides_posts: Also hide all the student's posts in the topic, including any that the staff member has
+            not seen yet.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -42,9 +43,10 @@ class TopicMute(Command):
 
 
 class TopicReveal(Command):
-    """Release the held posts of a topic that is hidden until revealed (instructors).
+    """Let the class read the posts of a topic whose mode is "hidden until revealed" (instructors).
 
-    It holds no more until its mode is changed. Repeating the command has no effect.
+    Later posts are not held back either, unless the topic's mode is changed again. Repeating the command has
+    no effect.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -53,7 +55,7 @@ class TopicReveal(Command):
 
 
 class TopicPostReport(Command):
-    """Ask the staff to review a shared version of someone else's post (students). Once per version."""
+    """Report someone else's post to the staff (students). A student can report each version only once."""
 
     TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
 
@@ -165,7 +167,7 @@ def _apply_topic_reveal(db: Database, command: TopicReveal, ctx: CommandContext)
     since=2,
 )
 def _apply_topic_post_report(db: Database, command: TopicPostReport, ctx: CommandContext) -> RuleResult:
-    """Accept it even from a muted student, and in a locked topic."""
+    """Record a student's report of a post, even if the student is muted or the topic is locked."""
     assignment = require_topic(db, command.assignment).assignment
     require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
     post = require_post(db, assignment.number, command.version)

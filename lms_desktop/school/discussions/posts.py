@@ -61,10 +61,11 @@ class TopicPost(Command):
     Attributes:
         parent: The post that it replies to, which must not be a reply.
         content: Encrypted for its author, as the item's student, and for their staff.
-        class_key: The item key, encrypted with a topic key. It is ignored if the topic holds the post.
+        class_key: The post's key, encrypted with a topic key so that classmates can read the post. It is
+            ignored if the post must wait for approval or for the topic to be revealed.
         permit: Lets a student with an extension post after the closing date.
-        was_open: Its author says that the topic had not ended when they wrote it. If it has since, the post
-            is held instead of rejected.
+        was_open: The author claims that the topic was still open when they wrote the post. If the topic has
+            ended since, the post is held for staff approval instead of being rejected.
     """
 
     TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
@@ -98,7 +99,10 @@ class VersionKey(Record):
 
 
 class TopicPostShare(Command):
-    """Share versions whose authors had no current topic key (their staff). Held versions are skipped."""
+    """Let the class read posts whose authors lacked a current topic key (the authors' staff).
+
+    Versions that wait for approval or for the topic to be revealed are skipped.
+    """
 
     TRAITS = Trait.BOOKKEEPING
 
@@ -107,7 +111,10 @@ class TopicPostShare(Command):
 
 
 class TopicPostApprove(TopicPostShare):
-    """Share versions even though they are held (their authors' staff). Later edits are held again."""
+    """Approve versions of posts, so that the class can read them (the authors' staff).
+
+    The approval does not cover later edits.
+    """
 
     TRAITS = Trait.RESTORABLE
 
@@ -122,7 +129,7 @@ class TopicRepliesSeen(Command):
 
 
 class _Arrival(NamedTuple):
-    """How a new version is treated. It `is_late` if a student's arrives after the topic has ended."""
+    """Whether a new post or edit is by staff, and whether a student's arrived after the topic had ended."""
 
     is_by_staff: bool
     is_late: bool
@@ -131,7 +138,10 @@ class _Arrival(NamedTuple):
 def _validate_student(
     db: Database, topic: TopicInfo, command: TopicPost | TopicPostEdit, ctx: CommandContext
 ) -> bool:
-    """Reject a version by a student who may not write. Return whether the topic has ended for them."""
+    """Reject a post or edit if the student may not write in the topic.
+
+    Return whether the topic has ended for this student.
+    """
     assignment = topic.assignment
     require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
     dates = assignment.availability(
@@ -148,7 +158,10 @@ def _validate_student(
 def _validate_version(
     db: Database, topic: TopicInfo, command: TopicPost | TopicPostEdit, ctx: CommandContext
 ) -> _Arrival:
-    """Reject a version that its author may not add."""
+    """Reject a post or edit that its author may not make.
+
+    Return whether it is by staff, and if it is late.
+    """
     course = topic.assignment.course
     require(not topic.assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
     is_by_staff = is_staff_or_assistant(db, course, ctx.author)
@@ -172,10 +185,10 @@ def _store_version(
     post: int,
     arrival: _Arrival,
 ) -> bool:
-    """Store a version, and return whether it is shared.
+    """Store a version of a post, and return whether classmates can read it.
 
-    A class key that cannot be used is dropped, because the mode or the keys may have changed while the
-    command was waiting.
+    An unusable `class_key` is ignored instead of causing a rejection, because the topic's mode or keys may
+    have changed while the command was queued.
     """
     course = topic.assignment.course
     store_item(

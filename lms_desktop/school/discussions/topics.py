@@ -5,9 +5,11 @@ it. A post has one or more versions, each an encrypted item for its author and t
 is that of its first version.
 
 A version is *shared* once it has the recipient `CLASS`, whose wrapped key is the item key encrypted with a
-topic key. Until then no classmate can decrypt it. A student's version that is not shared is *held* if the
-topic holds posts, or did when it arrived, or had ended by then. So only an approval or a reveal releases it,
-and a change of mode never does.
+topic key. Until then no classmate can decrypt it.
+
+A *held* version cannot be shared until staff approve it or reveal the topic. A student's unshared version is
+held if the topic's mode withholds posts now, if the mode did so when the version arrived, or if the topic had
+ended by then. Changing the mode therefore never exposes a post that arrived held.
 """
 
 from typing import Final, NamedTuple
@@ -27,7 +29,10 @@ from lms_desktop.school.rules import register_tables, require_row
 from lms_desktop.school.schema import Database
 
 CLASS: Final = -2
-"""The recipient of a shared version. The ``key`` of its wrapped key is the ID of a topic key."""
+"""The special recipient ID that stands for the whole class, once a post is shared with it.
+
+In this recipient's wrapped key, ``key`` is the ID of a topic key.
+"""
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_topic_posts (
@@ -76,11 +81,17 @@ _IS_REVEALED = f"""EXISTS (SELECT 1 FROM school_revealed_topics z WHERE z.assign
     AND NOT EXISTS (SELECT 1 FROM school_revisions x WHERE x.item = a.assignment AND x.position > z.position
         AND NOT x.conflicting AND x.topic_mode <> {TopicMode.HIDDEN_UNTIL_REVEALED:d}))"""
 IS_TOPIC_SQL: Final = f"r.submission_type = {SubmissionType.DISCUSSION:d}"
-"""Whether the revision ``r`` is of a topic."""
+"""An SQL condition: the assignment revision aliased ``r`` belongs to a discussion topic."""
 AWAITS_REVEAL_SQL: Final = f"(r.topic_mode = {TopicMode.HIDDEN_UNTIL_REVEALED:d} AND NOT {_IS_REVEALED})"
-"""Whether the topic ``a``, with the revision ``r``, has not been revealed since it was given that mode."""
+"""An SQL condition: the topic's mode is "hidden until revealed", and staff have not revealed it yet.
+
+``a`` is the topic's assignment row, and ``r`` its revision.
+"""
 HOLDS_POSTS_SQL: Final = f"(r.topic_mode = {TopicMode.APPROVE_FIRST:d} OR {AWAITS_REVEAL_SQL})"
-"""Whether the topic ``a``, with the revision ``r``, holds students' new versions."""
+"""An SQL condition: students' new posts in a topic wait for approval, or for the topic to be revealed.
+
+``a`` is the topic's assignment row, and ``r`` its revision.
+"""
 
 
 def is_shared_sql(version: str) -> str:
@@ -93,7 +104,10 @@ def is_shared_sql(version: str) -> str:
 IS_HELD_SQL: Final = (
     f"(NOT p.is_by_staff AND (v.was_held OR {HOLDS_POSTS_SQL}) AND NOT {is_shared_sql('v.version')})"
 )
-"""Whether the version ``v`` of the post ``p`` is held. The other aliases are those of `HOLDS_POSTS_SQL`."""
+"""An SQL condition: version ``v`` of post ``p`` is withheld from the class until staff release it.
+
+``a`` is the topic's assignment row, and ``r`` its revision.
+"""
 
 
 def is_erased_sql(item: str) -> str:
@@ -180,11 +194,11 @@ class TopicRow(Row):
 
     @property
     def awaits_reveal(self) -> bool:
-        """Whether held posts wait for a reveal. Otherwise they wait for approval."""
+        """Whether students' posts are hidden until staff reveal the whole topic, not approved one by one."""
         return self.holds_posts and self.content.topic_mode is TopicMode.HIDDEN_UNTIL_REVEALED
 
     def has_ended(self, now: int, extension: int | None = None) -> bool:
-        """Return whether it is locked, or past its closing date and a student's extension (Unix ms)."""
+        """Return whether the topic is locked, or its closing date and `extension` (Unix ms) have passed."""
         closes = self.content.closes
         return self.is_locked or (closes is not None and has_passed(max(closes, extension or 0), now))
 

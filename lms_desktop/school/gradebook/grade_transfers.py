@@ -1,4 +1,4 @@
-"""The records of a grade transfer: an offer in the old course, and the answer in the new one.
+"""The records that carry a student's grades to another course: the old course's offer, and the answer.
 
 An offer changes no grade. An instructor of the new course enters and signs the grades that they accept.
 """
@@ -34,7 +34,10 @@ class OfferedGrade(Record):
 
 
 class GradeOffer(RecordContent):
-    """A student's grades, for the course whose ID is the slot. A new offer replaces the last."""
+    """A student's grades, offered to the course that the student is moving to.
+
+    The record's slot is that course's ID. A new offer replaces the previous one.
+    """
 
     TYPE = "grade-offer"
     POLICY = RecordPolicy(
@@ -60,7 +63,10 @@ class GradeOffer(RecordContent):
 
 
 class TransferOffer(GradeOffer):
-    """Replaces `GradeOffer` from rules version 2. It has the student's extra time, and may have no grades."""
+    """The form of `GradeOffer` that is used from rules version 2 on.
+
+    It adds the student's extra time for quizzes, and its list of grades may be empty.
+    """
 
     TYPE = "transfer-offer"
     POLICY = replace(GradeOffer.POLICY, since=2)
@@ -82,9 +88,10 @@ class MappedItem(Record):
 
 
 class TransferMapping(RecordContent):
-    """Where the grades go that come from the course whose ID is the slot.
+    """Maps a transferring student's grades to the columns of their new course's gradebook.
 
-    It is saved before the first grade, so that a resumed transfer cannot put a grade in a second column.
+    The record's slot is the old course's ID. The mapping is saved before the first grade is copied, so that
+    an interrupted transfer cannot resume by putting a grade in a second column.
     """
 
     TYPE = "transfer-mapping"
@@ -94,7 +101,10 @@ class TransferMapping(RecordContent):
 
 
 class OfferClosed(RecordContent):
-    """The offer whose ID is the slot is closed. The student's history shows ``grades`` as transferred."""
+    """Marks an offer of a student's grades from another course as dealt with.
+
+    The record's slot is the offer's ID. The student's grade history shows ``grades`` as transferred.
+    """
 
     TYPE = "offer-closed"
     POLICY = RecordPolicy(

@@ -20,7 +20,7 @@ from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
 
 MAX_MANUAL_COLUMNS: Final = 500
 FINAL_OVERRIDE: Final = 0
-"""The slot of a `FinalOverride`."""
+"""The record slot that is reserved for the override of a student's course total (`FinalOverride`)."""
 
 
 class CourseScheme(RecordContent):
@@ -42,7 +42,10 @@ class CourseScheme(RecordContent):
 
 
 class SchemeConflictClosed(RecordContent):
-    """An instructor has restored or dismissed the replaced version of the scheme whose ID is the slot."""
+    """Marks a conflict between two concurrent edits of a grading scheme as resolved.
+
+    The record's slot is the ID of the overwritten version, which an instructor has restored or dismissed.
+    """
 
     TYPE = "scheme-conflict-closed"
     POLICY = RecordPolicy(N_("Review of a grading scheme"), Changes.GRADES, versions=1, since=2)
@@ -54,8 +57,8 @@ class SchemeVersionRow(Row):
 
     Attributes:
         replaces: The version that its author edited, or None for the default scheme.
-        conflicting: As in `RecordRow`.
-        is_closed: It has a `SchemeConflictClosed`.
+        conflicting: This version replaced a colleague's version that its author had not seen.
+        is_closed: An instructor has resolved the conflict about this version (`SchemeConflictClosed`).
     """
 
     item: int
@@ -77,20 +80,23 @@ def list_scheme_versions(db: Database, course: int) -> list[SchemeVersionRow]:
 
 
 class LateDefaultRow(Row):
-    """The school's time zone when a course was created."""
+    """The time zone of a course's default late policy: the school's zone when the course was created."""
 
     zone: str
 
 
 @query(remote=Remote())
 def get_late_default(db: Database, course: int) -> list[LateDefaultRow]:
-    """Return a row if the course was created under rules version 2 or later."""
+    """Return the time zone for a course's default late policy.
+
+    A course that was created under rules version 1 gives no rows, and keeps that version's default policy.
+    """
     sql = "SELECT zone FROM school_late_defaults WHERE course = ?"
     return fetch_rows(LateDefaultRow, db.execute(sql, (course,)))
 
 
 class ManualColumn(RecordContent):
-    """A grade item without submissions, such as participation. Its slot is its ID.
+    """A gradebook column without submissions, such as participation. The record's slot is the column's ID.
 
     A deleted column is kept, because it explains students' earlier totals.
     """
@@ -115,7 +121,10 @@ class ManualColumn(RecordContent):
 
 
 class ManualGrade(RecordContent):
-    """A student's grade in the manual column with the same slot, and that column's scale at the time."""
+    """A student's grade in a gradebook column that has no submissions (`ManualColumn`).
+
+    The record's slot is the column's ID. ``scale`` is the column's rescaling factor when the grade was saved.
+    """
 
     TYPE = "manual-grade"
     POLICY = RecordPolicy(
@@ -133,12 +142,16 @@ class ManualGrade(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Keep other types out of the slots of overrides, which assistants may not write."""
+        """Reject a grade whose record type does not match its slot.
+
+        Otherwise a teaching assistant, who may not override totals, could save an ordinary grade in the slot
+        of an override.
+        """
         require(manual_grade_type(command.slot, is_term=is_term(db, command.slot)) is cls, Outcome.INVALID)
 
 
 class FinalOverride(ManualGrade):
-    """Replaces a student's total. Its points are a percentage."""
+    """A percentage that an instructor sets in place of a student's calculated course total."""
 
     TYPE = "final-override"
     POLICY = RecordPolicy(
@@ -151,7 +164,7 @@ class FinalOverride(ManualGrade):
 
 
 class TermOverride(ManualGrade):
-    """Replaces a student's total in the term whose ID is its slot. Its points are a percentage."""
+    """A percentage that replaces a student's calculated total for one term. The slot is the term's ID."""
 
     TYPE = "term-override"
     POLICY = RecordPolicy(
@@ -168,7 +181,7 @@ MANUAL_GRADE_TYPES: Final = {kind.TYPE: kind for kind in (ManualGrade, FinalOver
 
 
 def manual_grade_type(slot: int, *, is_term: bool) -> type[ManualGrade]:
-    """Return the type of the grades in a slot, which may be the ID of a term."""
+    """Return the record type for a slot: an override of a term or course total, or an ordinary grade."""
     if is_term:
         return TermOverride
     return FinalOverride if slot == FINAL_OVERRIDE else ManualGrade
@@ -225,7 +238,10 @@ def _is_own_submission(viewer: Viewer, row: SubmissionTimeRow) -> bool:
 
 @query(remote=Remote(where=_is_own_submission))
 def list_submission_times(db: Database, submissions: Numbers) -> list[SubmissionTimeRow]:
-    """Return the times for late penalties, also of posts. Work that staff collected has none."""
+    """Return the times that decide the late penalties of these submissions or discussion posts.
+
+    Work that staff submitted on a student's behalf gives no row.
+    """
     sql = f"""
         SELECT s.submission, {SUBMITTED_SQL} AS submitted
         FROM school_submissions s WHERE s.author = s.student AND s.submission IN {id_list_sql(submissions)}
@@ -269,7 +285,7 @@ class ArchivalRow(Row):
 
 @query
 def list_archivals(db: Database, course: int) -> list[ArchivalRow]:
-    """Return these events from a course's audit log, oldest first."""
+    """Return each time that an assignment of the course was archived or unarchived, oldest first."""
     sql = """
         SELECT r.item AS assignment, u.count AS archived, u.timestamp
         FROM school_audit u JOIN school_revisions r ON r.position = u.subject_index
@@ -279,7 +295,7 @@ def list_archivals(db: Database, course: int) -> list[ArchivalRow]:
 
 
 class ManualConflictRow(Row):
-    """The newest draft in a course that replaced a colleague's grade unseen."""
+    """A course's newest unreleased manual grade that overwrote a colleague's concurrent edit."""
 
     item: int
     course: int

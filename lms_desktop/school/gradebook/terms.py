@@ -14,7 +14,7 @@ from lms_desktop.school.rules import CommandContext, RuleResult, register_tables
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range, single_line
 
 MAX_TERMS: Final = 500
-"""In all school years together, including deleted ones."""
+"""The maximum number of terms in all school years together, including deleted terms."""
 MAX_TERMS_PER_SAVE: Final = 100
 MAX_TERM_NAME_LENGTH: Final = 40
 
@@ -39,7 +39,7 @@ class SchoolTerm(Row, DaySpan):
 
     @property
     def full_name(self) -> str:
-        """Its name with its school year."""
+        """The term's name, followed by its school year in parentheses."""
         return _("{term} ({year})").format(term=self.name, year=self.year)
 
 

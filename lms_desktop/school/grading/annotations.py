@@ -20,11 +20,13 @@ AnnotationCopy = tuple[int, int]
 
 
 class AnnotationBatch(RecordContent):
-    """What one autosave changed on one submission or, if `script_page` is set, on one page of a script.
+    """The annotations that a grader added and removed in one autosave.
 
-    A student's batches form an observed-remove set (Shapiro et al., 2011). Each autosave takes a new slot.
-    An edit adds a copy and removes those that its author saw, so graders cannot overwrite each other. A batch
-    is rewritten only to drop the text of removed copies.
+    They belong to one submission or, if `script_page` is set, to one scanned page of a paper test.
+
+    A student's batches form an observed-remove set (Shapiro et al., 2011). Each autosave takes a new slot. An
+    edit adds a new copy of the annotation and removes only the copies that its author saw, so graders cannot
+    overwrite each other. A batch is rewritten only to drop the text of removed copies.
     """
 
     TYPE = "annotations"
@@ -46,7 +48,10 @@ class AnnotationBatch(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Release a batch at once only while the student can read its page, which is its only part."""
+        """Reject annotations that are shared with a student who cannot read the annotated scanned page.
+
+        The command names that page in ``parts``.
+        """
         sql = """
             SELECT 1 FROM school_records d CROSS JOIN school_record_parts p ON p.item = d.item AND p.part = ?
             WHERE d.type = ? AND d.course = ? AND d.assignment = ? AND d.student = ? AND d.is_released"""
@@ -56,7 +61,9 @@ class AnnotationBatch(RecordContent):
 
 
 def merge_batches(batches: Mapping[int, AnnotationBatch]) -> dict[Annotation, tuple[AnnotationCopy, ...]]:
-    """Return the current annotations in batches keyed by slot, each with its identical copies.
+    """Combine batches of changes, keyed by slot, into the current annotations.
+
+    The result maps each annotation to the (slot, ID) of every stored copy that is identical to it.
 
     Concurrent edits of one annotation are all kept. The first keeps the ID, and the others get derived IDs.
     """

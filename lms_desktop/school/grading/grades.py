@@ -68,7 +68,7 @@ class GradeDraft(Command):
         submission: The version being graded, or None if the student submitted nothing.
         edited_at: When the grader made the edit. Of one grader's concurrent edits, the last wins. None for
             automatic rescoring, which must not win silently over a person's decision.
-        declined: A newer version that staff chose not to count, which then needs no grading.
+        declined: A newer submission that staff chose not to count, which then needs no grading.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -193,7 +193,11 @@ def _insert_grade(
     course: int,
     is_concurrent: bool,
 ) -> bool:
-    """Store a grade, and return whether it lost to the current one, which its author had not seen."""
+    """Store a grade, and return whether it conflicts with the current grade and so must not replace it.
+
+    `is_concurrent` means that the author had not seen the current grade. That is a conflict unless the
+    current grade is an earlier edit by the same author.
+    """
     conflicting = is_concurrent
     superseded = False
     if is_concurrent and command.edited_at is not None:
@@ -334,7 +338,7 @@ def _apply_grade_correct(db: Database, command: GradeCorrect, ctx: CommandContex
     N_("{who} viewed their grade for “{subject}” in “{course}”."),
 )
 def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> RuleResult:
-    """Record only the first time it was seen."""
+    """Mark a released grade as seen by its student, keeping the time at which they first saw it."""
     row = require_row(
         db,
         Outcome.UNKNOWN_GRADE,
@@ -473,7 +477,7 @@ def list_conflicting_grades(db: Database, assignments: Numbers, students: Number
 
 
 class GradeConflictRow(Row):
-    """A grade by ``author`` that lost to the current grade, which is by ``current_author``."""
+    """A grade by ``author`` that did not take effect, because ``current_author`` saved one concurrently."""
 
     grade: int
     author: int
@@ -530,7 +534,10 @@ def list_student_grades(db: Database, student: int) -> list[GradeRow]:
 
 
 def _is_returned(viewer: Viewer, row: GradeFileRow) -> bool:
-    """Which grade refers to the file is encrypted, like the file's ID and key."""
+    """Return whether the student has a released grade for the assignment of a feedback file.
+
+    The node cannot check more precisely, because a grade's references to its files are encrypted.
+    """
     return get_current_records(viewer.db, row.assignment, viewer.student).released is not None
 
 

@@ -45,7 +45,7 @@ def grading_file_sizes(db: Database, person: int) -> dict[bytes, int]:
     """Return the sizes in bytes, by manifest hash, of the work in the active courses that a person teaches.
 
     That is their students' submissions, scanned pages and returned files, and the drafts, tests, images and
-    quiz questions. Questions count as empty. Work without a released grade comes first, and then
-    the newest.
+    quiz questions. The size of quiz questions is reported as 0. Work without a released grade comes first,
+    and then the newest.
     """
     return dict(db.execute(_FILES, (person,)))

@@ -1,4 +1,8 @@
-"""Regrade requests. A request and its reply share a random slot, so nodes do not learn the criterion."""
+"""Students' requests to have a grade reviewed, and the graders' replies.
+
+A request and its reply are encrypted records with the same slot. The slot is random, so nodes do not learn
+which rubric criterion is disputed.
+"""
 
 from typing import Annotated
 
@@ -26,21 +30,28 @@ from lms_desktop.school.submissions.submission_status import get_current_records
 from lms_desktop.wire import Count, Since
 
 MAX_REQUESTS = 40
-"""Per student and assignment."""
+"""The maximum number of regrade requests per student and assignment."""
 MAX_MESSAGE_LENGTH = 4_000
 MAX_NOTICES = 50
 MAX_WINDOW_DAYS = 365
 PAPER_WINDOW_DAYS = 7
-"""The `RegradeWindowSet.days` of work on paper until staff set a window, because a scan can be misread."""
+"""For how many days after its release the grade of a paper test can be disputed, by default.
+
+Unlike other work, paper tests allow regrade requests by default, because a scan can be misread.
+"""
 
 _Message = Annotated[str, Meta(max_length=MAX_MESSAGE_LENGTH)]
 
 
 class RegradeWindowSet(Command):
-    """Accept regrade requests to the end of the minute ``until``, or none if that is None (course staff).
+    """Set the period in which students may request a regrade of an assignment (course staff).
+
+    Requests are accepted to the end of the minute ``until``. Without ``until`` or ``days``, none are
+    accepted.
 
     Attributes:
-        days: Instead of ``until``, accept each student's for this long after their grade was last released.
+        days: Instead of ``until``, accept requests for this many days after each student's grade was last
+            released.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -55,7 +66,8 @@ class RegradeRequest(RecordContent):
 
     Attributes:
         title: Names the criterion or the question.
-        question: `ItemPrompt.item`. The number that a student sees depends on their draw.
+        question: The question's `ItemPrompt.item`. The number that a student sees can differ, because it
+            depends on which questions were drawn for them.
     """
 
     TYPE = "regrade-request"
@@ -76,7 +88,10 @@ class RegradeRequest(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Require an open window and a released grade. A request cannot be rewritten."""
+        """Reject a regrade request unless the grade is released and the period for requests is open.
+
+        An existing request cannot be rewritten.
+        """
         address = command.address
         windows = get_regrade_window(db, address.assignment)
         require(windows, Outcome.REGRADES_CLOSED)
@@ -142,7 +157,7 @@ class RegradeWindowRow(Row):
     days: Annotated[int, Since(2)] = 0
 
     def deadline(self, released_at: int) -> int:
-        """Return the last minute for a student whose grade was released at a time. Both are Unix ms."""
+        """Return the deadline for a regrade request about a grade released at `released_at`, in Unix ms."""
         return released_at + self.days * deadlines.DAY if self.days else self.until
 
 

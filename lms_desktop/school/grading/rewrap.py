@@ -1,4 +1,7 @@
-"""Rewrapping item keys after a student gets new keys or moves to another group."""
+"""Rewrapping item keys after a student gets new keys or moves to another group.
+
+To rewrap is to encrypt an item's existing key for a new public key. The item's ciphertext does not change.
+"""
 
 from typing import Annotated
 
@@ -67,7 +70,11 @@ _ITEM_CHANGES = {
 
 
 def _require_item(db: Database, item: int, person: int, course: int) -> tuple[Changes, int, int | None]:
-    """Return (area, student, the person's key generation) of an item that is about or shared with them."""
+    """Look up an encrypted item that is about a person or shared with them, or reject the command.
+
+    Return the item's `Changes` area, its student, and the generation of the person's key that it is wrapped
+    for.
+    """
     sql = """
         SELECT i.type, i.student, r.key FROM school_items i
         LEFT JOIN school_item_recipients r ON r.item = i.item AND r.recipient = :person

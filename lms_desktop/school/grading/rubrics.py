@@ -8,7 +8,7 @@ from lms_desktop.school.records import Readers, RecordContent, RecordPolicy
 
 
 class AssignmentRubric(RecordContent):
-    """An assignment's rubric. Without criteria, it has none."""
+    """An assignment's rubric. A record without criteria means that the assignment has no rubric."""
 
     TYPE = "rubric"
     REMOTE = True
@@ -16,4 +16,4 @@ class AssignmentRubric(RecordContent):
 
     rubric: Rubric
     scale: PointScale = UNSCALED
-    """The assignment's scale when this was saved."""
+    """The factor by which the assignment's points had been rescaled when the rubric was saved."""

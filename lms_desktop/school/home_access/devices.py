@@ -52,7 +52,7 @@ class DeviceGrant(Command):
 
     Attributes:
         wrapped: The output of `DeviceKey.wrap`.
-        pins: A browser's signed `StaffPins`.
+        pins: For a browser, the signed list of staff keys that it may trust (`StaffPins`).
     """
 
     public: PublicKey
@@ -64,7 +64,10 @@ class DeviceGrant(Command):
 
 
 class DeviceRenew(Command):
-    """Restart the lifetime of one of the author's grants, or replace its pins. None changes nothing."""
+    """Renew the access of one of the author's devices, or replace its list of trusted staff keys (pins).
+
+    A field that is None stays unchanged.
+    """
 
     TRAITS = Trait.BOOKKEEPING
 
@@ -74,7 +77,7 @@ class DeviceRenew(Command):
 
 
 class DeviceRevoke(Command):
-    """End a grant (its owner, administrators)."""
+    """Revoke a device's access to a student's keys (that student, administrators)."""
 
     TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
 
@@ -160,7 +163,10 @@ def _apply_device_revoke(db: Database, command: DeviceRevoke, ctx: CommandContex
 
 
 def ended_grant_entries(db: Database, timestamp: int) -> list[int]:
-    """Return, in ascending order, the log indexes of unerased grants that had ended by `timestamp`."""
+    """Return the log indexes of the device grants that had expired or been revoked by `timestamp`.
+
+    They are in ascending order, and grants that are already erased are left out.
+    """
     rows = db.execute("SELECT position FROM school_devices WHERE expires <= ?", (timestamp,))
     return sorted(position for (position,) in rows)
 
@@ -183,7 +189,7 @@ class GrantRow(DeviceRow):
 
 
 class PinsRow(Row):
-    """A browser's signed `StaffPins`."""
+    """The signed list of staff keys that a paired browser may trust (`StaffPins`)."""
 
     pins: bytes
 
@@ -204,7 +210,7 @@ def list_devices(db: Database, person: int, now: int) -> list[DeviceRow]:
 
 @query(remote=Remote("person"))
 def get_device_pins(db: Database, person: int, public: bytes) -> list[PinsRow]:
-    """Return the pins of one of a person's devices, or no rows."""
+    """Return the signed list of staff keys that one of a person's devices trusts, or no rows."""
     sql = "SELECT pins FROM school_devices WHERE person = ? AND public = ? AND expires > 0"
     return fetch_rows(PinsRow, db.execute(sql, (person, public)))
 

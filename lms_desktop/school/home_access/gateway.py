@@ -22,10 +22,13 @@ from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, decode, encode
 
 EXAM_MARGIN_MS: Final = 4 * 60 * MINUTE
-"""How long after its time limit an exam that nobody has ended still keeps a student out."""
+"""How long after an exam's time limit a student's home access stays blocked, if nobody ends the exam."""
 
 Permits = Annotated[tuple[tuple[Number, Count, Hash], ...], length_range(0, MAX_ARRAY_ITEMS)]
-"""The fields of `ExtensionPermit`s, with 0 for no extension. Each proves a selection."""
+"""A student's proofs that assignments for selected students are assigned to them.
+
+Each has the fields of an `ExtensionPermit`: (override ID, extended due date or 0, secret).
+"""
 
 
 def _viewer(db: Database, student: int, permits: Permits) -> Viewer:
@@ -61,7 +64,10 @@ def _is_bounded(value: object) -> bool:
 
 
 def _without_repeats(value: object) -> object:
-    """Queries join their tables with lists, so each repeat would add a copy of the result."""
+    """Remove duplicates from a query argument that is a tuple. Other values are returned unchanged.
+
+    Queries join their tables with these lists, so each duplicate would add another copy of the result.
+    """
     if not isinstance(value, tuple):
         return value
     items = {
@@ -71,7 +77,7 @@ def _without_repeats(value: object) -> object:
 
 
 class RemoteRow(Row):
-    """A row of another query."""
+    """One encoded result row of a query that was run for a student at home."""
 
     encoded: bytes
 
@@ -93,7 +99,7 @@ def run_remote_query(
 
 
 class BlobUseRow(Row):
-    """Where a blob is used. Either ID may be 0."""
+    """The course and assignment in which a file (blob) is used. Either ID may be 0."""
 
     course: int
     assignment: int
@@ -101,10 +107,11 @@ class BlobUseRow(Row):
 
 @query
 def list_visible_blob_uses(db: Database, student: int, permits: Permits, manifest: bytes) -> list[BlobUseRow]:
-    """Return where a student sees a blob: in current course content, or their own work, feedback or card.
+    """Return the places in which a student may see a blob. No rows means that it is hidden from them.
 
-    Of a script and its results, only the newest released version counts: an earlier one may have had a
-    classmate's page.
+    The blob may be current course content, or the student's own work, feedback or report card. For a scanned
+    paper test and its results, only the newest released version counts, because an earlier version may have
+    included a classmate's page.
     """
     sql = """
         WITH own (course) AS (SELECT 0 UNION SELECT course FROM school_enrolments WHERE student = :student)
@@ -147,7 +154,7 @@ def _list_script_blob_uses(db: Database, student: int, manifest: bytes) -> list[
 
 
 class PairedDeviceRow(Row):
-    """A browser's grant, which may have expired."""
+    """A browser that a student has paired for home access. Its access may have expired."""
 
     public: bytes
     person: int
@@ -156,7 +163,7 @@ class PairedDeviceRow(Row):
 
 @query
 def list_paired_devices(db: Database) -> list[PairedDeviceRow]:
-    """Return the browsers' grants that have not been ended."""
+    """Return the paired browsers whose access has not been revoked, even if it has expired."""
     sql = "SELECT public, person, expires FROM school_devices WHERE kind = ? AND expires > 0"
     return [PairedDeviceRow(*row) for row in db.execute(sql, (DeviceKind.BROWSER,))]
 
@@ -178,7 +185,7 @@ def list_active_enrolments(db: Database) -> list[StudentCourseRow]:
 
 
 class ExamineeRow(Row):
-    """A student who is in an exam, at most ``until`` a time."""
+    """A student who is taking an exam. ``until`` is the latest time at which they count as taking it."""
 
     student: int
     until: int

@@ -1,8 +1,8 @@
 """Cluster membership records: join tokens, machines and their roles.
 
-A token with no ``uses`` limit belongs to a guest room. A machine with a ``room`` is a guest until
-``expires``. Once it has expired or rebooted, its record is deleted. Only its name and signing key are kept,
-for the audit log and for the tutor answers that it signed.
+A guest is a computer that loses its data at every reboot. A token with no ``uses`` limit belongs to a room of
+guests. A machine with a ``room`` is a guest until ``expires``. Once it has expired or rebooted, its record is
+deleted. Only its name and signing key are kept, for the audit log and for the tutor answers that it signed.
 """
 
 from typing import Annotated
@@ -87,8 +87,8 @@ class TokenRevoke(Command):
 class MachineJoin(Command):
     """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_message`.
 
-    A ``laptop`` leaves the building, so only an administrator can make it a storage node. A frozen computer
-    joins in the same way.
+    A ``laptop`` leaves the building, so only an administrator can make it a storage node. A frozen computer,
+    whose system disk is reset at every reboot, also joins with this flag.
     """
 
     info: MachineRegistration
@@ -181,7 +181,10 @@ CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (room, expi
 CREATE TABLE IF NOT EXISTS school_former_guests (machine INTEGER PRIMARY KEY, name TEXT NOT NULL);
 """)
 INITIAL_STORAGE_NODES = 3
-"""A joining machine becomes a storage node while there are fewer than this, besides guests and laptops."""
+"""The number of machines that become storage nodes automatically when they join.
+
+Guests and laptops are not counted, and are never chosen.
+"""
 
 
 def require_known_machine(db: Database, machine: int) -> None:
@@ -275,7 +278,11 @@ def _apply_token_revoke(db: Database, command: TokenRevoke, ctx: CommandContext)
     ),
 )
 def _apply_machine_join(db: Database, command: MachineJoin, ctx: CommandContext) -> RuleResult:
-    """Admit a machine. Clones join with the original's key and never start as storage nodes."""
+    """Admit a machine.
+
+    A computer with a cloned disk joins with the original machine's key instead of a token, and never starts
+    as a storage node.
+    """
     token = db.execute(
         "SELECT uses, used, expires FROM school_tokens WHERE token = ?", (ctx.author,)
     ).fetchone()
@@ -486,10 +493,13 @@ class RulesSupportRow(Row):
 
 @query
 def list_rules_support(db: Database, timestamp: int) -> list[RulesSupportRow]:
-    """Return all that an automatic rules upgrade waits for, omitting what is stale at `timestamp` (Unix ms).
+    """Return the newest rules version that each machine and each room of guest machines supports.
 
-    A guest room has the version with which its latest guest joined. Guests expire within a day, so without it
-    the school would upgrade over a weekend and lock the whole room out.
+    An automatic rules upgrade waits for all of them. Those that have expired or been silent for too long at
+    `timestamp` (Unix ms) are omitted.
+
+    A guest room has the version with which its latest guest joined. Guests expire within a day, so without a
+    row for the room the school would upgrade over a weekend and lock the whole room out.
     """
     sql = """
         SELECT s.* FROM (
@@ -505,7 +515,7 @@ def list_rules_support(db: Database, timestamp: int) -> list[RulesSupportRow]:
 
 
 def common_rules_version(db: Database, timestamp: int) -> int:
-    """Return the newest rules version that everything in `list_rules_support` supports."""
+    """Return the newest rules version that all current machines and guest rooms support."""
     return min((row.rules for row in list_rules_support(db, timestamp)), default=1)
 
 

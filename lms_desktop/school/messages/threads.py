@@ -324,7 +324,11 @@ def _add_thread(
     erase=erase_items,
 )
 def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -> RuleResult:
-    """Add a post. A staff reply answers the thread. A student's post reopens it, keeping any wait time."""
+    """Add a post to a thread.
+
+    A staff reply marks the thread as answered. A student's post marks it as waiting for a reply, and keeps
+    the earlier start time if it was already waiting.
+    """
     question = _require_thread(db, command.question)
     staff = ctx.author != question.student
     if staff:
@@ -386,7 +390,10 @@ def _mark_answered(db: Database, question: int) -> None:
     N_("{who} resolved a message thread in “{course}”."),
 )
 def _apply_thread_resolve(db: Database, command: ThreadResolve, ctx: CommandContext) -> RuleResult:
-    """Set the flag only, so that reopening restores the thread's previous state."""
+    """Set or clear a thread's resolved flag.
+
+    Nothing else changes, so reopening restores its earlier state.
+    """
     question = _require_thread(db, command.question)
     require_staff_for_student(db, question.course, question.student, ctx)
     db.execute(
@@ -430,7 +437,10 @@ def _erase_answers(db: Database, positions: Sequence[int]) -> None:
     erase=_erase_answers,
 )
 def _apply_class_answer(db: Database, command: ClassAnswer, ctx: CommandContext) -> RuleResult:
-    """Publish the answer and mark its thread, if any, as answered. Only a student's question has one."""
+    """Publish an answer to the class, and mark the thread that it answers, if any, as answered.
+
+    A thread that staff started is private, and cannot be answered in this way.
+    """
     require_course_assignment(db, command.course, command.assignment)
     require_staff(db, command.course, ctx)
     if command.question is not None:
@@ -497,7 +507,7 @@ def _apply_class_answer_withdraw(
 
 @rule(ReplySeen, 204, N_("{who} tried to mark a reply as read."), N_("{who} read a reply."))
 def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> RuleResult:
-    """Record only the first time it was read."""
+    """Mark a staff message or a class answer as read, keeping the time of the first reading."""
     post = db.execute(
         "SELECT q.student, q.course, o.question, o.position FROM school_posts o "
         "JOIN school_threads q ON q.question = o.question WHERE o.post = :item "
@@ -672,7 +682,10 @@ def _sees_reply(viewer: Viewer, row: ReplyRow) -> bool:
 
 
 _OWN_THREADS = Remote(scoped=False, where=_is_own_thread)
-"""As at school, students keep their threads when an assignment is archived or they leave the course."""
+"""The policy that lets students read their own threads from home.
+
+As at school, they keep access when an assignment is archived or they leave the course.
+"""
 _UNREAD_OPENING = "(q.author <> q.student AND q.seen IS NULL)"
 _THREADS = f"""
 SELECT q.*, {ITEM_COLUMNS}, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,

@@ -1,4 +1,4 @@
-"""What staff decided about the bubbles in a script."""
+"""Staff decisions about which answer bubbles a student filled in on a scanned paper test."""
 
 from msgspec.structs import replace
 
@@ -12,9 +12,10 @@ from lms_desktop.wire import full_size
 
 
 class ScriptDecision(RecordContent):
-    """The decision about one field of one script. Each field has a slot, so graders can share the work.
+    """A grader's decision about which bubbles count as filled in, for one answer on a student's paper test.
 
-    Only staff read it. The student learns of it from their `QuizReview`.
+    Each answer field has its own record, so graders can share the work. Only staff can read the decision. The
+    student sees its effect in their `QuizReview`.
     """
 
     TYPE = "script-decision"

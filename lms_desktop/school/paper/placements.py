@@ -1,7 +1,10 @@
-"""Whose each scanned page is, and how it is used.
+"""Placements: which student each scanned page belongs to, and whether the page is in use.
 
-Nodes can read this, like a record's address. That lets them move pages atomically, keep a page out of two
-scripts, and find a student's pages for an erasure by an administrator, who has no key to them.
+An assignment's scanned pages form its *pile*. Staff sort the pile into *scripts*, one per student.
+
+Unlike the scans, placements are not encrypted. Nodes can therefore move pages atomically and keep a page out
+of two scripts. They can also find a student's pages for an erasure by an administrator, who cannot decrypt
+the scans.
 """
 
 from collections.abc import Sequence
@@ -38,41 +41,55 @@ from lms_desktop.school.schema import Command, Database, Number, Trait, length_r
 from lms_desktop.wire import Count, Record, encode
 
 MAX_PILE_PAGES: Final = 5_000
-"""Per assignment, including the pages of scripts and discarded ones, but not deleted ones."""
+"""The maximum number of scanned pages per assignment.
+
+Pages in students' scripts and discarded pages count, but deleted pages do not.
+"""
 MAX_EDITS_PER_COMMAND: Final = 1_000
 UNASSIGNED: Final = 0
-"""The student of a page that has none."""
+"""The student ID of a scanned page that is not assigned to any student."""
 SCANNED_PAGE: Final = "scanned-page"
 SCRIPT: Final = "script"
-"""The record types that hold pages."""
+"""`SCANNED_PAGE` and `SCRIPT` are the names of the two record types that hold scanned pages."""
 
 QuarterTurns = Annotated[int, Meta(ge=0, le=3)]
 
 
 class PageState(IntEnum):
-    """Whether a page belongs in a script. It keeps its student in every state."""
+    """Whether a scanned page is in use or has been set aside.
+
+    Setting it aside does not unassign its student.
+    """
 
     IN_USE = 0
     REPLACED = 1
-    """Another scan of the same page is used. A script that has this one keeps it until its next version."""
+    """Another scan of the same sheet is used instead.
+
+    A student's script that already contains this scan keeps it until the script is saved again.
+    """
     DISCARDED = 2
-    """It is withdrawn from its script at once."""
+    """Staff have set the page aside. It is withdrawn from its student's script immediately."""
     DELETED = 3
-    """Set only by `PileDelete`. The placement remains to reject commands that were prepared earlier."""
+    """The page was deleted by `PileDelete`.
+
+    Its row remains, so that delayed commands which still refer to the page are rejected.
+    """
 
 
 class PageEdit(Record):
-    """Changes to one page. None keeps a value, so concurrent edits of different fields both apply.
+    """Changes to one scanned page.
+
+    A field that is None stays unchanged, so concurrent edits of different fields both apply.
 
     Attributes:
-        page: The slot of its `StoredScan`.
+        page: The page's ID, which is the slot of its `StoredScan`.
         student: A student or `UNASSIGNED`.
-        stack: Unassigned pages with the same nonzero value are one student's.
+        stack: Groups unassigned pages. Pages with the same nonzero value belong to one unidentified student.
         rank: Orders the pages of a student or a stack.
-        quarter_turns: Clockwise.
-        code: The printed page that staff say it is.
-        is_extra: It is an additional sheet, whatever its code. Nothing on it is scored automatically.
-        clears_code: It counts again as whatever was read from it.
+        quarter_turns: The page's clockwise rotation, in steps of 90 degrees.
+        code: Which printed page this is according to staff, in place of the code that was read from the scan.
+        is_extra: The page is an additional sheet, whatever its code. Nothing on it is scored automatically.
+        clears_code: Remove the `code` that staff set, so that the code read from the scan applies again.
     """
 
     page: Number
@@ -87,13 +104,15 @@ class PageEdit(Record):
 
 
 class PileEdit(Command):
-    """Atomically change where pages are (instructors).
+    """Atomically reassign, reorder, rotate or discard an assignment's scanned pages (instructors).
 
-    If a page is discarded or leaves its student, the versions of their script that have it are deleted. If
-    the student could see one, they also lose the annotations and quiz results that were released with it.
+    If a page is discarded or taken from its student, every version of that student's script that contains the
+    page is deleted. If the student could see such a version, they also lose access to the annotations and
+    quiz results that were released with it.
 
     Attributes:
-        is_import: These are an import's proposals, which override a page's placement only if it was deleted.
+        is_import: The edits are the automatic proposals of a scan import. They apply only to new or deleted
+            pages, so they never undo the staff's sorting.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -134,7 +153,10 @@ CREATE TABLE IF NOT EXISTS school_script_withdrawals (
     PRIMARY KEY (assignment, student)
 ) WITHOUT ROWID;
 """)
-"""A withdrawal's ``position`` is the log index at which a student last lost a version of their script."""
+"""In ``school_script_withdrawals``, ``position`` is the log index of a student's latest withdrawal.
+
+A withdrawal is the deletion of a version of their script, because one of its pages was removed.
+"""
 
 SCANS_OF_PLACEMENT_SQL: Final = f"""
     d.course = p.course AND d.type = '{SCANNED_PAGE}' AND d.student = 0 AND d.slot = p.page
@@ -205,7 +227,10 @@ def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> Ru
     since=2,
 )
 def _apply_pile_delete(db: Database, command: PileDelete, ctx: CommandContext) -> RuleResult:
-    """Skip pages that are unknown or already deleted. Reject it if a colleague has restored one."""
+    """Delete scanned pages, skipping those that are unknown or already deleted.
+
+    The command is rejected if any of the pages is in use, for example because a colleague has restored it.
+    """
     assignment = require_assignment_staff(db, command.assignment, ctx)
     sql = f"""
         SELECT 1 FROM school_page_placements
@@ -251,7 +276,7 @@ def _find_owners(db: Database, assignment: int, pages: Sequence[int]) -> dict[in
 def _withdraw_page(
     db: Database, assignment: AssignmentInfo, student: int, page: int, index: int
 ) -> list[int]:
-    """Delete the versions of a student's script that have a page, and return their IDs."""
+    """Delete the versions of a student's script that contain a scanned page, and return their IDs."""
     script = RecordAddress(assignment.course, assignment.number, student, 0)
     visible = find_released_version(db, SCRIPT, script)
     deleted = delete_versions_with_part(db, SCRIPT, script, page)
@@ -274,10 +299,10 @@ def _place(db: Database, assignment: int, edit: PageEdit) -> None:
 
 
 class PlacementRow(Row):
-    """The result of a page's `PageEdit`s.
+    """A scanned page's current student, order, rotation and state, after all its edits (see `PageEdit`).
 
     Attributes:
-        is_stored: Its scan has committed, although it may have been erased since.
+        is_stored: The page's scan has been committed to the log, although it may have been erased since.
     """
 
     page: int
@@ -293,7 +318,7 @@ class PlacementRow(Row):
 
 @query
 def list_placements(db: Database, assignment: int) -> list[PlacementRow]:
-    """Return the placements of an assignment's scanned pages, in no particular order."""
+    """Return the student and state of each of an assignment's scanned pages, in no particular order."""
     sql = f"""
         SELECT p.*, EXISTS (SELECT 1 FROM school_records d WHERE {SCANS_OF_PLACEMENT_SQL}) AS is_stored
         FROM school_page_placements p WHERE p.assignment = ? AND {_EXISTS}"""
@@ -301,14 +326,17 @@ def list_placements(db: Database, assignment: int) -> list[PlacementRow]:
 
 
 class PageStudentRow(Row):
-    """The student with whom a page is placed."""
+    """The student to whom a scanned page is assigned."""
 
     student: int
 
 
 @query
 def get_page_student(db: Database, course: int, stable_id: int, page: int) -> list[PageStudentRow]:
-    """Look up a page by the address of its scan. An unassigned one gives no rows."""
+    """Return the student to whom a scanned page is assigned, or no rows if the page is unassigned.
+
+    `stable_id` is the assignment's permanent ID.
+    """
     sql = """
         SELECT p.student FROM school_assignments a CROSS JOIN school_page_placements p
         ON p.assignment = a.assignment AND p.page = ? WHERE a.course = ? AND a.stable_id = ? AND p.student"""
@@ -316,7 +344,7 @@ def get_page_student(db: Database, course: int, stable_id: int, page: int) -> li
 
 
 class UnassignedScansRow(Row):
-    """How many of an assignment's scans are placed with nobody, including discarded ones."""
+    """How many of an assignment's scanned pages are not assigned to a student, including discarded pages."""
 
     course_title: str
     title: str
@@ -325,7 +353,10 @@ class UnassignedScansRow(Row):
 
 @query
 def count_unassigned_scans(db: Database, student: int) -> list[UnassignedScansRow]:
-    """Return the scans that an erasure cannot attribute, in every course that a student was enrolled in."""
+    """Count the unassigned scanned pages of each assignment in a student's current and former courses.
+
+    Some of these pages may be the student's, but erasing the student's data cannot identify them.
+    """
     sql = f"""
         SELECT c.title AS course_title, r.title, count(*) AS count FROM school_enrolments e
         CROSS JOIN school_assignments t ON t.course = e.course

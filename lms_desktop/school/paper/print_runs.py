@@ -11,13 +11,13 @@ from lms_desktop.school.records import Readers, RecordBlob, RecordContent, Recor
 from lms_desktop.wire import Count
 
 MAX_PRINT_RUNS: Final = 100
-"""Per assignment."""
+"""The maximum number of print runs per assignment."""
 SPARE: Final = 0
-"""The student of a copy that has no name on it."""
+"""The student ID of a spare copy of a test, which is printed without a name."""
 
 
 class PrintRun(RecordContent):
-    """One print run of an assignment. It holds no names and no answers.
+    """The copies of a test that were printed together. The record holds no names and no answers.
 
     Attributes:
         students: Copy ``n`` was printed for ``students[n - 1]``, or is a `SPARE`.

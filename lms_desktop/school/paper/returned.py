@@ -1,4 +1,4 @@
-"""The scripts that have been returned to a student, for their notifications."""
+"""Finds the graded paper tests (scripts) that have been returned to a student, for their notifications."""
 
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -7,7 +7,7 @@ from lms_desktop.school.schema import Database
 
 
 class UnreadScriptRow(Row):
-    """A released version of a script, without its content. ``title`` is the assignment's.
+    """A student's returned paper test, without its pages. ``title`` is the assignment's title.
 
     Attributes:
         is_corrected: The student has opened an earlier version.
@@ -24,7 +24,10 @@ class UnreadScriptRow(Row):
 
 @query(remote=Remote("student"))
 def list_unread_scripts(db: Database, student: int) -> list[UnreadScriptRow]:
-    """Return a student's newest released scripts that have pages and that they have not opened."""
+    """Return the graded paper tests whose newest released version the student has not opened.
+
+    A script without pages, which records an absence, is left out.
+    """
     sql = """
         SELECT u.*, r.title, c.title AS course_title, EXISTS (
             SELECT 1 FROM school_items i CROSS JOIN school_seen_records s ON s.item = i.item

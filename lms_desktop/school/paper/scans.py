@@ -25,9 +25,11 @@ MAX_FILE_NAME_LENGTH: Final = 200
 
 
 class StoredScan(RecordContent):
-    """One page as it was read. It never changes: `placements` says what staff have made of it.
+    """One scanned page, as it was imported.
 
-    Its slot is its ID, which is derived from the content of its file and its position there.
+    The record never changes: the page's student, order and rotation are stored in `placements`. The record's
+    slot is the page's ID, which is derived from the scanned file's content and the page's position in that
+    file.
 
     Attributes:
         blob: The JPEG, with a key of its own.
@@ -55,7 +57,10 @@ class StoredScan(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a page that was waiting while it was deleted, or while its student's data was erased."""
+        """Reject a scan if its page was deleted, or its student erased, while the command was queued.
+
+        The assignment must also be a test on paper.
+        """
         sql = "SELECT assignment FROM school_assignments WHERE course = ? AND stable_id = ?"
         (assignment,) = require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, command.address[:2])
         require(is_on_paper(db, assignment), Outcome.NOT_ON_PAPER)
@@ -65,7 +70,10 @@ class StoredScan(RecordContent):
 
 
 class LostPage(RecordContent):
-    """A page of a student's copy that their script may lack. Its slot is the page's number."""
+    """Records that staff accept a printed page as missing from a student's scanned test.
+
+    The record's slot is the page's number.
+    """
 
     TYPE = "lost-page"
     POLICY = RecordPolicy(

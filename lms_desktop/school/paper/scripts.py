@@ -1,7 +1,8 @@
 """Students' scripts: the scanned pages of a test on paper.
 
-A script is a record that is released with the grade, not a submission. Until then, staff can move a page to
-another student, and the first student never had its key.
+A script is a record that is released with the grade, not a submission. Until the release, the student has no
+key to its pages. Staff can therefore move a wrongly assigned page to another student without having disclosed
+it.
 """
 
 from typing import Annotated, Final
@@ -36,12 +37,12 @@ class ScriptPage(Record):
     """One scanned page.
 
     Attributes:
-        id: Derived from the scan, and unchanged when the page moves. A rescan has another.
+        id: Derived from the scan, and unchanged when the page moves. A rescan of the sheet has a new ID.
         image: A JPEG with a key of its own. The command links it, so moving a page uploads nothing.
-        quarter_turns: Clockwise, to apply when it is shown.
+        quarter_turns: The clockwise rotation to apply for display, in steps of 90 degrees.
         printed: The layout of the page that `reading` identified, or that staff said it is.
-        replaces: The IDs of earlier scans of the same sheet, if all are straightened. It inherits their
-            annotations.
+        replaces: The IDs of earlier scans of the same sheet, if all are straightened. This page inherits
+            their annotations.
     """
 
     id: Number
@@ -53,7 +54,7 @@ class ScriptPage(Record):
 
 
 class Script(RecordContent):
-    """A student's pages in order, or the fact that they were absent.
+    """The scanned pages of one student's paper test in order, or the fact that the student was absent.
 
     Attributes:
         seed: `PrintedCopy.seed` of the copy that they wrote on.
@@ -81,10 +82,10 @@ class Script(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Reject a version that a colleague's changes have overtaken.
+        """Reject a student's script if a colleague's concurrent changes have made it invalid.
 
-        The work is no longer on paper, one of its pages has been moved or set aside, or it records an
-        absence over a confirmed script.
+        That is so if the assignment is no longer on paper, if one of the pages has been reassigned or set
+        aside, or if the script records an absence although the student already has confirmed pages.
         """
         require(command.slot == 0, Outcome.INVALID)
         require(is_on_paper(db, command.address.assignment), Outcome.NOT_ON_PAPER)

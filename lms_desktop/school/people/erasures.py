@@ -1,8 +1,14 @@
 """Erasure marks, which tell content written before a person's erasure from content written after it.
 
-A person's mark is the log index of their latest erasure. Writers stamp personal content with the newest mark
-that their computer has, so the stamp is a fencing token (Kleppmann, 2016) and no clock is involved. Erasures
-from before rules version 2 leave no mark, because the apps of that time stamped nothing.
+A command can wait on an offline computer and commit after its person's data has been erased. Such content
+must not reappear.
+
+A person's *mark* is the log index of their latest erasure. Personal content carries a *stamp*: the newest
+mark, of any person, that the writer's computer knew. For example, after an erasure at index 500, content
+about that person with the stamp 320 is rejected. The stamp is a fencing token (Kleppmann, 2016), so no clock
+is involved.
+
+Erasures from before rules version 2 leave no mark, because the apps of that time stamped nothing.
 """
 
 from typing import Annotated
@@ -15,9 +21,12 @@ from lms_desktop.school.schema import Database
 from lms_desktop.wire import Count, Since
 
 ErasureStamp = Annotated[Count, Since(2)]
-"""The result of `get_erasure_stamp` when content was written."""
+"""The log index of the newest erasure that a writer knew of when they wrote some content."""
 Departure = Annotated[Count, Since(2)]
-"""The log index of a person's deactivation, on which a command is conditional, or 0 for no condition."""
+"""The log index at which a person's account was deactivated.
+
+A command with this field is rejected if the account has been reactivated since. The value 0 skips that check.
+"""
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_erasure_marks (
@@ -40,7 +49,10 @@ def erased_username(person: int) -> str:
 
 
 def require_not_returned(db: Database, person: int | None, departure: Departure) -> None:
-    """Reject a conditional command if the person has been reactivated since, even if they have left again."""
+    """Reject the command if the person has been reactivated since their deactivation at index `departure`.
+
+    This applies even if they have left again. A `departure` of 0 skips the check.
+    """
     if departure:
         sql = "SELECT count(*) FROM school_departures WHERE person = ? AND position = ?"
         require(select_int(db, sql, (person, departure)), Outcome.PERSON_RETURNED)
@@ -52,29 +64,45 @@ def set_erasure_mark(db: Database, person: int, index: int) -> None:
 
 
 def note_unmarked_erasure(db: Database, person: int) -> None:
-    """Remember an erasure under rules version 1, if its person has left, until they return."""
+    """Flag a deactivated person as erased under rules version 1, which records no log index for erasures.
+
+    The flag lasts until the account is reactivated. For an active person, this does nothing.
+    """
     db.execute("UPDATE school_departures SET has_unmarked_erasure = 1 WHERE person = ?", (person,))
 
 
 def has_unmarked_erasure(db: Database, person: int) -> bool:
-    """Return whether a leaver was erased under rules version 1. All their work must predate that."""
+    """Return whether a deactivated person's data was erased under rules version 1.
+
+    They have been unable to write since, so any work of theirs that still arrives predates the erasure.
+    """
     sql = "SELECT count(*) FROM school_departures WHERE person = ? AND has_unmarked_erasure"
     return bool(select_int(db, sql, (person,)))
 
 
 def erasure_mark(db: Database, person: int) -> int:
-    """Return the log index of a person's latest erasure, or 0. Content with a lower stamp predates it."""
+    """Return the log index at which a person's data was last erased, or 0.
+
+    Content whose erasure stamp is lower was written before that erasure.
+    """
     sql = "SELECT coalesce(max(position), 0) FROM school_erasure_marks WHERE person = ?"
     return select_int(db, sql, (person,))
 
 
 def require_written_after_erasure(db: Database, person: int, stamp: int) -> None:
-    """Reject the command if its content about `person` has a stamp from before their erasure."""
+    """Reject the command if its content was written before the data of `person` was last erased.
+
+    `stamp` is the log index of the newest erasure that the writer knew of.
+    """
     require(stamp >= erasure_mark(db, person), Outcome.WRITTEN_BEFORE_ERASURE)
 
 
 def schedule_erasure(db: Database, index: int) -> None:
-    """Let a machine purge a log entry that was deleted, or that predates an erasure that did not name it."""
+    """Queue a log entry for an automatic purge by the leader.
+
+    This is used for deleted scans, and for content that arrived too late to be listed in its person's
+    erasure.
+    """
     db.execute("INSERT OR IGNORE INTO school_scheduled_erasures VALUES (?)", (index,))
 
 
@@ -84,12 +112,15 @@ def scheduled_erasures(db: Database) -> list[int]:
 
 
 class ErasureStampRow(Row):
-    """The newest erasure mark of anyone, or 0."""
+    """The log index of the newest erasure of any person, or 0 if there has been none."""
 
     stamp: int
 
 
 @query(remote=Remote())
 def get_erasure_stamp(db: Database) -> list[ErasureStampRow]:
-    """Return one row, with the stamp for personal content that is written now."""
+    """Return one row with the log index of the newest erasure of any person, or 0.
+
+    Apps attach it to personal content, to prove that the content was written after that erasure.
+    """
     return [ErasureStampRow(select_int(db, "SELECT coalesce(max(position), 0) FROM school_erasure_marks"))]

@@ -73,7 +73,7 @@ class WrappedKeysSet(Command):
 
 
 class PersonAdd(Command):
-    """Add a person and their invitation, as two principals in that order (administrators)."""
+    """Create an account and its invitation (administrators). Each gets a principal ID, the person first."""
 
     name: PersonName
     username: Username
@@ -213,7 +213,7 @@ def require_administrator(db: Database, ctx: CommandContext) -> None:
 
 
 def end_grants(db: Database, column: Literal["person", "public", "kind"], value: int | bytes) -> None:
-    """End the device grants that have `value` in `column`, and drop their wrapped keys."""
+    """Revoke the paired devices that have `value` in `column`, and delete the keys wrapped for them."""
     sql = f"UPDATE school_devices SET expires = 0, label = '', wrapped = x'', pins = x'' WHERE {column} = ?"
     db.execute(sql, (value,))
 

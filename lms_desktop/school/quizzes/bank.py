@@ -29,7 +29,9 @@ BankRevisions = Annotated[tuple[BankRevision, ...], Meta(max_length=MAX_BANK_ITE
 
 
 class BankBatch(RecordContent):
-    """The encoded `BankRevisions` of one edit or one whole import, inline or, if large, in `blob`.
+    """The changes to a question bank from one edit or one whole import.
+
+    The encoded `BankRevisions` are stored inline or, if large, in `blob`.
 
     Batches are immutable and have random slots. Their order does not matter, so instructors who edit
     different questions never conflict.
@@ -53,8 +55,9 @@ class BankBatch(RecordContent):
 class QuizDraft(RecordContent):
     """A quiz as its author edits it. It is kept after publishing, for retakes and course copies.
 
-    Its slot is its plan ID. A quiz that has been scheduled or unpublished also has an ordinary draft in that
-    entry of the plan. That one holds its stable ID, its overrides and its schedule, and is built from this.
+    The record's slot is the quiz's ID in the course plan. A quiz that has been scheduled or unpublished also
+    has an ordinary draft in that entry of the plan. The ordinary draft is built from this record, and holds
+    the quiz's stable ID, overrides and schedule.
 
     Attributes:
         published_as: The assignment that it last became, or 0. Publishing on a schedule does not set it.

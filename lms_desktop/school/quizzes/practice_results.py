@@ -12,7 +12,7 @@ from lms_desktop.wire import Count, Number, Record
 
 MAX_SKILL_LENGTH: Final = 200
 PADDED_RESULTS_BYTES: Final = 2_047
-"""Fills the 2 KiB padding bucket."""
+"""The size to which every batch of results is padded. With the padding marker, it is exactly 2 KiB."""
 
 
 class PracticeResult(Record):
@@ -54,5 +54,5 @@ class PracticeResults(RecordContent):
 
     @property
     def padding_size(self) -> int:
-        """The same for every batch, so that it reveals nothing about the skills or the answers."""
+        """A constant, so that the ciphertext's length reveals nothing about the skills or the answers."""
         return PADDED_RESULTS_BYTES

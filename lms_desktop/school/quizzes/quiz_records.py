@@ -19,7 +19,10 @@ MAX_INLINE_REVIEW_BYTES: Final = 24_000
 
 
 class QuizAnswerKey(RecordContent):
-    """A quiz's encoded `QuizKey`, and the key of its questions, from which attempts' seeds are derived."""
+    """A quiz's answer key (an encoded `QuizKey`), and the encryption key of its questions.
+
+    The random seed of each attempt is derived from that encryption key.
+    """
 
     TYPE = "quiz-answer-key"
     POLICY = RecordPolicy(
@@ -50,7 +53,7 @@ class PracticeKey(RecordContent):
 
 
 class ExamKey(RecordContent):
-    """The key of an exam's questions. It is released to the students of each sitting."""
+    """The key that decrypts an exam's questions. Students receive it when staff start the exam for them."""
 
     TYPE = "exam-key"
     POLICY = RecordPolicy(
@@ -74,10 +77,13 @@ class EarlierExtraTime(Record):
 
 
 class ExtraTime(RecordContent):
-    """A student's extra time in all quizzes of a course. The whole class gets one, to hide who has any.
+    """A student's extra time in all quizzes of a course, as a percentage.
+
+    Every student in the class gets such a record, so its existence does not reveal who has extra time.
 
     Attributes:
-        earlier: Oldest first. With them, a change does not alter the lateness of past attempts.
+        earlier: The previous percentages, oldest first. They are kept so that a change does not alter the
+            lateness of past attempts.
     """
 
     TYPE = "extra-time"
@@ -107,7 +113,7 @@ class ExtraTime(RecordContent):
         return ExtraTime(percent, earlier[-MAX_EXTRA_TIME_CHANGES:])
 
     def highest_percent(self, start: int, end: int) -> int:
-        """Return the most that the student had between two times (Unix ms)."""
+        """Return the highest percentage of extra time that the student had between two Unix times in ms."""
         highest = 0
         for period in self.earlier:
             if period.until > start:
@@ -139,7 +145,7 @@ class AttemptCheckpoint(RecordContent):
 
 
 class QuizMark(RecordContent):
-    """A grader's mark for one response. Its slot is a keyed hash of the response.
+    """A grader's points and comment for one quiz response. The record's slot is a keyed hash of the response.
 
     A student can make two such hashes collide, so `item` names the question too.
     """
@@ -163,9 +169,12 @@ class QuizMark(RecordContent):
 
 
 class QuizReview(RecordContent):
-    """The results of a student's counted attempt, inline or, if large, in `blob`. `digest` is their hash.
+    """The results of the quiz attempt that counts for a student's grade.
 
-    On paper, `script` is the `page_digest` of the script that was scored. It is released only with that one.
+    They are stored inline or, if large, in `blob`, and `digest` is their hash.
+
+    For a quiz on paper, `script` is the `page_digest` of the scanned pages that were scored. The results are
+    released only together with those pages.
     """
 
     TYPE = "quiz-review"
@@ -189,7 +198,10 @@ class QuizReview(RecordContent):
 
     @classmethod
     def is_remote_for(cls, db: Database, assignment: int) -> bool:
-        """A quiz that is taken on a school computer is also reviewed only there."""
+        """Return whether students may read these results from home, which is so only for a quiz on paper.
+
+        A quiz that is taken on a school computer is also reviewed only there.
+        """
         return is_on_paper(db, assignment)
 
     @property

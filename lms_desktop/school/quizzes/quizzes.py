@@ -1,4 +1,4 @@
-"""Sittings and attempts of published quizzes.
+"""Attempts at published quizzes, and sittings: the students whom staff have allowed to start an exam.
 
 A quiz is an assignment with a `QuizDefinition`, and an attempt ends with an ordinary `Submission`. Extra time
 is encrypted, so no rule enforces a time limit: the staff's apps compare the recorded times with it.
@@ -56,7 +56,7 @@ from lms_desktop.wire import Since, decode, encode
 
 LOST_START_WINDOW_MS: Final = 14 * deadlines.DAY
 FIXED_SETTINGS: Final = ("practice", "exam_mode", "shuffle_options")
-"""They determine what was distributed when the quiz was published."""
+"""The quiz settings that cannot change after publication, because they determine what was distributed."""
 
 _Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
@@ -90,7 +90,7 @@ class AttemptExtend(Command):
 class AttemptGrant(Command):
     """Let a student start attempt ``number`` whatever the quiz's limit (course staff).
 
-    It also admits them to an exam. The number 0 withdraws the attempt.
+    For an exam, this also admits the student. A ``number`` of 0 withdraws the extra attempt.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -135,7 +135,7 @@ class QuizItemWithdraw(Command):
 
 
 class AttemptSecret(ItemPlaintext):
-    """The key of one attempt's autosaves and presence."""
+    """The encryption key for one quiz attempt's autosaves and presence reports."""
 
     TYPE = "attempt"
 
@@ -215,7 +215,10 @@ def _require_quiz(db: Database, assignment: int) -> QuizSettings:
 def _require_proctor(
     db: Database, command: SittingStart | SittingEnd | AttemptExtend | AttemptReopen, ctx: CommandContext
 ) -> tuple[AssignmentInfo, list[tuple[int, int]]]:
-    """Check that the author teaches every student. Return the quiz and its (quiz, student) pairs."""
+    """Reject the command unless its author teaches every student in it.
+
+    Return the quiz, and a (quiz ID, student ID) pair for each student.
+    """
     for student in command.students:
         quiz = require_assignment_staff(db, command.assignment, ctx, student)
     _require_quiz(db, quiz.number)
@@ -432,10 +435,11 @@ def _insert_attempt(db: Database, attempt: int, assignment: int, student: int, c
 def require_attempt(
     db: Database, attempt: int, assignment: int, student: int, ctx: CommandContext, *, is_claimed: bool
 ) -> int | None:
-    """Check that a student's attempt can receive a submission, and return the one that it already has.
+    """Check that a student's attempt can receive a submission. Return its existing submission's ID, if any.
 
     An unknown attempt is accepted only if a disaster recovery may have lost its start. That bypasses the
-    sitting and the time limit, so students can submit one only to an open quiz, soon after the recovery.
+    sitting and the time limit, so students can submit such an attempt only to an open quiz, soon after the
+    recovery.
 
     Args:
         is_claimed: A receipt proves that the submission was accepted before, so the closing date is ignored.
@@ -460,7 +464,10 @@ def require_attempt(
 def close_attempt(
     db: Database, attempt: int, assignment: int, student: int, submission: int, ctx: CommandContext
 ) -> None:
-    """Make a submission the result of an attempt, which must be the student's or unknown."""
+    """Record a submission as the result of a quiz attempt.
+
+    The attempt must be the student's own, or be unknown because a disaster recovery lost its start.
+    """
     if not select_int(db, "SELECT count(*) FROM school_attempts WHERE attempt = ?", (attempt,)):
         _insert_attempt(db, attempt, assignment, student, ctx)
     db.execute("UPDATE school_attempts SET submission = ? WHERE attempt = ?", (submission, attempt))
@@ -475,13 +482,15 @@ def is_attempt_submitted(db: Database, attempt: int) -> bool:
 
 
 def current_quiz_manifests(db: Database, now_ms: int, courses: Collection[int] | None = None) -> list[bytes]:
-    """Return the encrypted questions that a computer keeps, so that an attempt can start on it or move to it.
+    """Return the manifest hashes of the encrypted quiz questions that a computer should keep on disk.
 
-    They include the latest `PracticeKey` of each quiz, which students use instead.
+    With them, a student can start or continue an attempt on that computer.
+
+    They include the latest `PracticeKey` of each quiz, which replaces the published answer key.
 
     Args:
-        courses: The courses to include, or None for all. Any other contributes the quizzes with an open
-            attempt that began in the last six hours.
+        courses: The courses to include, or None for all. A quiz of any other course is included if it has an
+            open attempt that began in the last six hours.
     """
     sql = f"""
         SELECT a.quiz_manifest, (
@@ -537,7 +546,7 @@ class AttemptRow(Row):
 
 
 def is_reopened(attempts: Sequence[AttemptRow]) -> bool:
-    """Return whether a student's next start continues the last of their attempts."""
+    """Return whether staff have reopened a student's last attempt, so that the next start continues it."""
     return bool(attempts) and attempts[-1].reopened_minutes is not None
 
 
@@ -591,7 +600,10 @@ class AttemptSecretRow(EncryptedRow):
 
 @query
 def list_attempt_secrets(db: Database, assignment: int, student: int = 0) -> list[AttemptSecretRow]:
-    """Return the keys of the attempts that `list_attempts` returns, unless a recovery lost their start."""
+    """Return the encrypted autosave keys of a quiz's attempts by one student, or by all if `student` is 0.
+
+    An attempt whose start was lost in a disaster recovery has no key.
+    """
     sql = f"""
         SELECT t.attempt, ei.*, {ITEM_COLUMNS} FROM school_attempts t {join_item("t.attempt")}
         WHERE t.assignment = ? {_of_student(student)}"""
@@ -694,7 +706,10 @@ def get_quiz(db: Database, assignment: int) -> list[QuizRow]:
 
 
 class QuizChangeRow(Row):
-    """Something that can change scores, at a log index: "key", "withdrawn", "reinstated" or "counted"."""
+    """An event that can change a quiz's scores, with its log index.
+
+    ``kind`` is "key", "withdrawn", "reinstated" or "counted".
+    """
 
     position: int
     kind: str

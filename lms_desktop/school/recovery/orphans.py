@@ -1,4 +1,4 @@
-"""The command IDs under which orphaned commands are signed again. `Trait` says which may be.
+"""The command IDs under which lost commands are signed again. `Trait` says which kinds can be restored.
 
 A command is orphaned when disaster recovery resumes from a log that lacks it. Its replacement, or the `Void`
 that discards it, has an ID derived from the original. Every machine can therefore tell from the ledger

@@ -1,4 +1,4 @@
-"""Report cards: what a tutor group has signed, and the public seals against which anyone can check one."""
+"""Signed report cards, and their seals: public hashes against which anyone can check a card."""
 
 from typing import Annotated, Final
 
@@ -39,7 +39,7 @@ CardCode = Annotated[int, Meta(ge=10 ** (CODE_DIGITS - 1), lt=10**CODE_DIGITS)]
 
 
 class CardSubject(Record):
-    """One course on a card. ``figures`` is None if it had not issued a grade."""
+    """One course on a report card. ``figures`` is None if the course had not issued a grade."""
 
     title: str
     teacher: str
@@ -49,11 +49,11 @@ class CardSubject(Record):
 
 
 class CardText(Record):
-    """Everything that a card says, as it was when it was signed.
+    """The content of a report card at the time when it was signed.
 
     Attributes:
         group: The tutor group's title.
-        attendance: From the tutor group's own register.
+        attendance: The student's attendance in the tutor group's own lessons.
     """
 
     school: str
@@ -73,7 +73,7 @@ def _require_tutor_group(db: Database, command: RecordSave) -> None:
 
 
 class ReportCard(RecordContent):
-    """A signed card for the term whose ID is the slot. The blob is its PDF."""
+    """A student's signed report card. The record's slot is the term's ID, and its blob is the card's PDF."""
 
     TYPE = "report-card"
     POLICY = RecordPolicy(
@@ -100,15 +100,16 @@ class ReportCard(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Only the student's tutor group makes their cards."""
+        """Reject a report card unless it is saved in the student's tutor group (their homeroom course)."""
         _require_tutor_group(db, command)
 
 
 class CardSeal(RecordContent):
-    """Public proof that a tutor group signed the card whose code is the slot.
+    """The public hash of a signed report card, with which anyone can check that a card is genuine.
 
-    ``sha256`` is of the whole file, which has a random ID, so it cannot confirm a guess of the grades.
-    ``signed`` orders a student's cards, because a disaster recovery can restore seals in another order.
+    The record's slot is the card's code. ``sha256`` is the hash of the whole file. The file contains a random
+    ID, so the hash cannot confirm a guess of the grades. ``signed`` orders a student's cards, because a
+    disaster recovery can restore seals in another order.
     """
 
     TYPE = "card-seal"
@@ -128,13 +129,16 @@ class CardSeal(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """Only the student's tutor group seals their cards, and a code is never used twice."""
+        """Reject a seal that is not from the student's tutor group, or whose card code is already in use."""
         _require_tutor_group(db, command)
         require(not find_seal(db, command.slot), Outcome.DUPLICATE)
 
 
 class SubjectWithoutReports(RecordContent):
-    """The tutor group expects no term grades from the course whose ID is the slot."""
+    """Marks a course from which a tutor group expects no term grades.
+
+    The record's slot is that course's ID.
+    """
 
     TYPE = "subject-without-reports"
     POLICY = RecordPolicy(N_("Course without term grades"), Changes.GRADES, versions=1, since=2)
@@ -146,7 +150,10 @@ _LIVE = "d.type = :type AND ei.staff_wrapped_key <> x'00'"
 
 @query
 def find_seal(db: Database, code: int) -> list[RecordRow]:
-    """Return the seal with this code, or no rows if there is none, or it was withdrawn or erased."""
+    """Return the public hash (seal) of the report card with this code.
+
+    An unknown, withdrawn or erased seal gives no rows.
+    """
     sql = f"""{RECORDS_SQL}
         WHERE d.course IN (SELECT course FROM school_courses) AND {_LIVE} AND d.slot = :code"""
     arguments = {"type": CardSeal.TYPE, "code": code, "recipient": EVERYONE, "group": 0}
@@ -165,13 +172,13 @@ def _list_own_records(db: Database, record_type: str, student: int, recipient: i
 
 @query
 def list_seals(db: Database, student: int) -> list[RecordRow]:
-    """Return a student's seals from every tutor group, in log order."""
+    """Return the public hashes (seals) of a student's report cards from every tutor group, in log order."""
     return _list_own_records(db, CardSeal.TYPE, student, EVERYONE)
 
 
 @query(remote=Remote("student", scoped=False))  # A student keeps the cards of former tutor groups.
 def list_released_cards(db: Database, student: int) -> list[RecordRow]:
-    """Return the card that was last signed for each term, among those released to a student, in log order."""
+    """Return a student's newest released report card for each term, in log order."""
     rows = _list_own_records(db, ReportCard.TYPE, student, student)
     newest = {row.slot: row for row in rows}
     return [row for row in rows if newest[row.slot] is row]
@@ -179,7 +186,7 @@ def list_released_cards(db: Database, student: int) -> list[RecordRow]:
 
 @query(remote=Remote("student", scoped=False))
 def list_unread_cards(db: Database, student: int) -> list[RecordRow]:
-    """Return those of `list_released_cards` that the student has not opened."""
+    """Return a student's current released report cards that they have not opened."""
     sql = "SELECT count(*) FROM school_seen_records WHERE item = ?"
     return [row for row in list_released_cards(db, student) if not select_int(db, sql, (row.item,))]
 
@@ -192,7 +199,7 @@ class CardCourseRow(Row):
 
 @query
 def get_card_course(db: Database, course: int) -> list[CardCourseRow]:
-    """Return one row if the course is a tutor group, or has the cards of a time when it was."""
+    """Return one row if the course is a tutor group, or still has report cards from when it was one."""
     sql = "SELECT 1 FROM school_records WHERE course = ? AND type = ?"
     has_cards = db.execute(sql, (course, ReportCard.TYPE)).fetchone() is not None
     is_tutor_group = any(row.course == course for row in list_tutor_groups(db))

@@ -15,25 +15,32 @@ from lms_desktop.wire import Count, Record
 
 MAX_COMMENT_LENGTH: Final = 1_500
 MAX_DRAFT_LENGTH: Final = 10_000
-"""A draft may be longer than a comment, so that it can be shortened on another computer."""
+"""The character limit of a draft comment.
+
+It exceeds the limit of an issued comment, so that an overlong draft can be saved and then shortened on
+another computer.
+"""
 MAX_OVERRIDE_LENGTH: Final = 30
 MAX_TERMS_PER_COURSE: Final = 100
 _FIGURES_BYTES: Final = 1_024
-"""Room for everything but the comment, at full width."""
+"""The padding allowance for all of a term report's fields except the comment, at their largest size."""
 
 ReportComment = Annotated[str, multiline(MAX_COMMENT_LENGTH)]
 OverrideGrade = Annotated[str, single_line(MAX_OVERRIDE_LENGTH, allow_empty=True)]
 
 
 class ReportedTotal(Record):
-    """A total in hundredths of a per cent, or None if nothing counts, and its grade on the course's scale."""
+    """A total in hundredths of a per cent, and its grade on the course's scale.
+
+    The total is None if no grades count towards it.
+    """
 
     percent: Count | None = None
     label: Label = ""
 
 
 class AttendanceCounts(Record):
-    """The numbers of lessons with each mark."""
+    """How many lessons a student had with each attendance status."""
 
     present: Count = 0
     late: Count = 0
@@ -42,7 +49,7 @@ class AttendanceCounts(Record):
 
 
 class TermFigures(Record):
-    """What the gradebook and the register say about one student.
+    """One student's grade totals and attendance in a course, for one term.
 
     Attributes:
         year: The total of this term and the earlier ones of its school year.
@@ -56,7 +63,10 @@ class TermFigures(Record):
 
 
 class TermDraft(RecordContent):
-    """What an instructor has typed. ``override`` replaces the calculated grade unless it is empty."""
+    """An instructor's draft of a student's term report.
+
+    ``override`` replaces the calculated grade unless it is empty.
+    """
 
     TYPE = "term-draft"
     POLICY = RecordPolicy(
@@ -85,7 +95,10 @@ class TutorComment(TermDraft):
 
 
 class TermReport(RecordContent):
-    """An issued term grade: a snapshot for the student's tutor group. Issuing it again replaces it."""
+    """A snapshot of a student's term grade and comment, which a course issues to their tutor group.
+
+    Issuing the report again replaces it.
+    """
 
     TYPE = "term-report"
     POLICY = RecordPolicy(
@@ -118,7 +131,7 @@ class TermReport(RecordContent):
 
     @classmethod
     def validate(cls, db: Database, command: RecordSave, ctx: CommandContext) -> None:
-        """A report is about the whole course."""
+        """Reject a term report that names an assignment, because a report is about the whole course."""
         require(command.assignment is None, Outcome.INVALID)
 
 
@@ -162,9 +175,11 @@ class TermStudentRow(Row):
 
 @query
 def list_term_students(db: Database, course: int, term_end: int) -> list[TermStudentRow]:
-    """Return those who took a course just before `term_end` (Unix ms), or take it now if that is to come.
+    """Return the students on whom a course should report for the term that ends at `term_end` (Unix ms).
 
-    A student who had no course at all by then was entered into the app late, so their current courses count.
+    These are the students who were enrolled just before the term ended or, for an unfinished term, are
+    enrolled now. A student who had no course at all by then is assumed to have been added to the app late, so
+    their current courses count.
     """
     sql = f"SELECT e.student FROM school_enrolments e WHERE e.course = :course AND {_TAKES_COURSE_SQL}"
     return fetch_rows(TermStudentRow, db.execute(sql, {"course": course, "end": term_end}))
@@ -180,7 +195,7 @@ class ExpectedReportRow(Row):
 
 @query
 def list_expected_reports(db: Database, course: int, term_end: int) -> list[ExpectedReportRow]:
-    """Return the courses whose `list_term_students` include students of the tutor group `course`.
+    """Return which courses owe a term report on each student of the tutor group `course`.
 
     Tutor groups are left out, as are courses that were archived before `term_end` (Unix ms).
     """

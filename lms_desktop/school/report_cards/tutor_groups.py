@@ -1,4 +1,4 @@
-"""Tutor groups: the course whose instructors receive the term grades of a class's students.
+"""Tutor groups. A class's tutor group (homeroom) is the course that receives its students' term grades.
 
 Any instructor can enrol any student, so an enrolment alone must not make a course the recipient. Only
 administrators choose a class's members and its tutor group.
@@ -17,7 +17,7 @@ from lms_desktop.school.schema import Command, Database, Number
 class TutorGroupSet(Command):
     """Make a course the tutor group of a cohort and enrol the cohort in it (administrators).
 
-    None leaves the cohort without a tutor group. No enrolment ends.
+    If ``course`` is None, the cohort no longer has a tutor group. Nobody is unenrolled in either case.
     """
 
     cohort: Number
@@ -61,7 +61,10 @@ def _apply_tutor_group_set(db: Database, command: TutorGroupSet, ctx: CommandCon
 
 
 def _candidates_sql(student: str) -> str:
-    """Return a FROM clause: the active tutor groups ``tg`` of a student's classes, if they take them."""
+    """Return a FROM clause that selects, as ``tg``, the tutor groups of a student's classes.
+
+    Only unarchived courses in which the student is enrolled are included.
+    """
     return f"""FROM school_enrolments te
         CROSS JOIN school_tutor_groups tg ON tg.course = te.course
         CROSS JOIN school_cohort_members tm ON tm.cohort = tg.cohort AND tm.person = te.student
@@ -99,7 +102,7 @@ def list_tutor_groups(db: Database) -> list[TutorGroupRow]:
 
 
 class TuteeRow(Row):
-    """A current or former student of a course, and their `tutor_group_of`.
+    """A current or former student of a course, with the ID of their tutor group, or 0 for none or several.
 
     Attributes:
         candidates: How many different tutor groups their classes have.

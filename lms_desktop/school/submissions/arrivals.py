@@ -1,5 +1,6 @@
 """Which machines may attest the arrival time of remote submissions, and for which periods (ADR 0043).
 
+Work from home counts as submitted when it reaches the gateway, which signs that time in an *arrival proof*.
 All times are Unix time in milliseconds.
 """
 
@@ -11,7 +12,10 @@ from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database
 
 HANDOVER_MS: Final = 7 * DAY
-"""How long a former gateway may still deliver the work that it received, and so could backdate work."""
+"""How long a former gateway may still deliver the submissions that it received.
+
+The period is limited, because the machine could also use it to backdate work.
+"""
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_gateway_periods (
@@ -24,7 +28,11 @@ CREATE TABLE IF NOT EXISTS school_gateway_periods (
 
 
 class GatewayPeriodRow(Row):
-    """A machine's time as the gateway. `until` is None while it lasts; `active` is False after removal."""
+    """A period in which a machine was the gateway.
+
+    `until` is None while the period lasts. `active` is False once the machine has been removed from the
+    school.
+    """
 
     since: int
     until: int | None
@@ -35,7 +43,7 @@ class GatewayPeriodRow(Row):
         return self.since <= arrived and (self.until is None or arrived <= self.until)
 
     def is_trusted(self, now: int) -> bool:
-        """Return whether proofs from this period still count for work that commits at `now`."""
+        """Return whether arrival times signed in this period are trusted for work that commits at `now`."""
         return self.active and (self.until is None or now <= self.until + HANDOVER_MS)
 
 
@@ -54,12 +62,15 @@ def is_gateway(db: Database, machine: int) -> bool:
 
 
 def is_trusted_gateway(db: Database, machine: int, now: int) -> bool:
-    """Return whether a machine is the gateway, or was so recently that its proofs count at `now`."""
+    """Return whether the arrival times signed by a current or recent gateway are still trusted at `now`."""
     return any(period.is_trusted(now) for period in list_gateway_periods(db, machine))
 
 
 def proof_counts(db: Database, machine: int, arrived: int, now: int) -> bool:
-    """Return whether a machine's proof decides the time of work that commits at `now`."""
+    """Return whether to accept a machine's signed statement that work from home arrived at `arrived`.
+
+    The machine must have been the gateway then, and must still be trusted at `now`, when the work commits.
+    """
     return any(each.covers(arrived) and each.is_trusted(now) for each in list_gateway_periods(db, machine))
 
 

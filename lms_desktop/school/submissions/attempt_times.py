@@ -8,11 +8,12 @@ from lms_desktop.school.submissions.submission_status import ADMITTED_SQL, SUBMI
 
 
 class AttemptTimeRow(Row):
-    """A submission of a quiz, with its attempt as it was before any reopening.
+    """The timing of a quiz submission. If staff reopened the attempt, the original attempt is described.
 
     Attributes:
         first_submitted: The same as `submitted`, unless the attempt was reopened.
-        granted_minutes: Added or refunded. The student's extra time is encrypted, and not included.
+        granted_minutes: The minutes that staff added, or gave back for interruptions. The student's standing
+            extra time is encrypted, and is not included.
     """
 
     course: int
@@ -30,7 +31,10 @@ class AttemptTimeRow(Row):
 def list_attempt_times(
     db: Database, assignments: Numbers, students: Numbers, late_only: bool
 ) -> list[AttemptTimeRow]:
-    """Return these students' submissions of these quizzes. `late_only` disregards extensions."""
+    """Return the timing of these students' submissions to these quizzes.
+
+    With `late_only`, return only submissions made after the regular due date, regardless of extensions.
+    """
     sql = f"""
         SELECT a.course, s.assignment, s.student, s.submission, {SUBMITTED_SQL} AS submitted,
             f.quiz, f.started, f.added_minutes + f.refunded_minutes AS granted_minutes,

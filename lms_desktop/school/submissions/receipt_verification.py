@@ -64,7 +64,7 @@ Epoch = Annotated[int, Meta(ge=1, le=1_000_000)]
 
 
 class ReceiptClaim(Command):
-    """Claim a submission that was accepted and then lost in disaster recovery.
+    """Use a receipt to prove that a submission was accepted before a disaster recovery lost it.
 
     Signed by the student, staff, or a machine that stored the receipt. ``receipt`` is a raw signed `Receipt`,
     and the other fields must match it (see `claim_from_receipt`). ``envelope`` is H(envelope).
@@ -432,7 +432,10 @@ def _apply_receipt_claim(db: Database, command: ReceiptClaim, ctx: CommandContex
 
 
 def needs_claim(db: Database, claim: ReceiptClaim) -> bool | None:
-    """Return whether a submission was lost and is unclaimed, or None if its assignment is missing too."""
+    """Return whether a disaster recovery lost a receipt's submission, and no claim is recorded for it yet.
+
+    Return None if the claim is needed but cannot be made, because the assignment is missing too.
+    """
     epoch_starts = [row.position for row in list_epochs(db)]
     was_lost = claim.epoch < len(epoch_starts) and claim.index >= epoch_starts[claim.epoch]
     sql = "SELECT 1 FROM school_claims WHERE envelope = ?"
@@ -502,7 +505,10 @@ class ClaimRow(Row):
 
 
 class PendingClaimsRow(Row):
-    """An assignment with claims awaiting staff. ``newest`` is the time of the latest claim."""
+    """An assignment with claims for lost submissions that await staff.
+
+    ``newest`` is the latest claim's time.
+    """
 
     course: int
     course_title: str

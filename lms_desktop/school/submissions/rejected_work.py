@@ -1,7 +1,7 @@
-"""Keeps a student's rejected submission as a held one, which staff can open, accept or dismiss (ADR 0056).
+"""Keeps a student's rejected submission, so that staff can open, accept or dismiss it (ADR 0056).
 
-Anyone with one of the student's old keys can cause a rejection, so kept work is bounded, and never takes
-quota from work that counts.
+Anyone with one of the student's old keys can cause a rejection. The amount of kept work is therefore limited,
+and it never reduces the quota for the student's accepted submissions.
 """
 
 from contextlib import suppress

@@ -80,7 +80,7 @@ def set_current_record(
 
 
 class ScriptState(IntEnum):
-    """What staff have from a student for work on paper."""
+    """Whether a student's paper test is not scanned yet, awaits grading or is graded, or they were absent."""
 
     NO_SCRIPT = 0
     ABSENT = 1
@@ -106,16 +106,16 @@ class SubmissionStatusRow(Row):
         needs_resubmission: The current submission was returned for the student to revise.
         absences: When the student was not enrolled, or the course has ended. A backdated assignment counts
             from its publication.
-        is_selection_unreadable: Students were selected before this one got their current keys, and staff
-            have yet to reissue their override.
+        is_selection_unreadable: The work is for selected students, and this student cannot tell whether they
+            are selected: they got new keys afterwards, and staff have yet to reissue their override.
         opens: The assignment's own date, like `closes`. `availability` applies the extension.
         held: The newest submission that arrived after closing or was rejected, and that staff can accept.
-        is_held_rejected: It was rejected.
+        is_held_rejected: The `held` submission was rejected, as opposed to arriving after the closing date.
         is_practice: It is a practice quiz, which nobody has to submit.
         submission_type: Always the default until the school has rules version 2.
-        script_state: Only for staff, and only if it `is_on_paper`.
-        has_script_change: Likewise. The script was saved or withdrawn after the draft grade, or is not the
-            one that went with the released grade.
+        script_state: The state of the student's scanned test. Set only for staff, and only for work on paper.
+        has_script_change: The scanned test was saved or withdrawn after the draft grade, or differs from the
+            one that was released with the grade. Set in the same cases as `script_state`.
     """
 
     course: int
@@ -158,27 +158,27 @@ class SubmissionStatusRow(Row):
 
     @property
     def expects_work(self) -> bool:
-        """See `SubmissionType.expects_work`."""
+        """Whether students submit anything through the app for this assignment."""
         return self.submission_type.expects_work
 
     @property
     def is_topic(self) -> bool:
-        """Whether it is a class discussion. The student's first post is then their `submission`."""
+        """Whether the assignment is a discussion. The student's first post is then their `submission`."""
         return self.submission_type is SubmissionType.DISCUSSION
 
     @property
     def is_on_paper(self) -> bool:
-        """Whether it is written on paper. The student then has a script, never a `submission`."""
+        """Whether the work is written on paper. The student then has scanned pages, never a `submission`."""
         return self.submission_type is SubmissionType.PAPER
 
     @property
     def is_ungraded_topic(self) -> bool:
-        """Whether it is a discussion whose posts do not wait for a grade."""
+        """Whether the assignment is a discussion whose posts are not graded."""
         return self.is_topic and self.grading is GradingType.UNGRADED
 
     @property
     def is_voluntary(self) -> bool:
-        """Whether it is an ungraded discussion without a due date, which is not a task."""
+        """Whether the assignment is an ungraded discussion without a due date, and so not on to-do lists."""
         return self.is_ungraded_topic and self.due == deadlines.NO_DUE_DATE
 
     @property
@@ -188,7 +188,11 @@ class SubmissionStatusRow(Row):
 
     @property
     def is_listed(self) -> bool:
-        """Whether the student's lists show it. Their own work and grades are never hidden."""
+        """Whether the student's lists show the assignment.
+
+        Work that is assigned only to others is hidden, unless this student has a submission or a released
+        grade for it.
+        """
         return self.is_assigned or self.submission is not None or self.released is not None
 
     @property
@@ -231,9 +235,10 @@ class SubmissionStatusRow(Row):
         return self.is_outstanding and deadlines.has_passed(self.due, now)
 
     def is_to_do(self, now: int) -> bool:
-        """Return whether it is on the student's to-do list at `now` (Unix ms).
+        """Return whether the assignment is on the student's to-do list at `now` (Unix ms).
 
-        With nothing to submit, only its due date or a grade can end that, so it needs a due date.
+        An assignment with nothing to submit is listed until it is due or graded. Without a due date it is not
+        listed, because the student could never clear it.
         """
         if self.is_inactive or self.is_voluntary or self.availability.has_closed(now):
             return False
@@ -309,19 +314,27 @@ FIRST_ACCEPTED_SQL = (
     "coalesce((SELECT min(q.accepted) FROM school_claims q WHERE q.assignment = s.assignment "
     "AND q.student = s.student AND q.file_commitment = s.file_commitment), s.arrived, s.timestamp)"
 )
-"""When submission ``s`` was accepted, or reached the gateway. Lost and resubmitted work keeps its time."""
+"""SQL for the time at which submission ``s`` was accepted, or reached the gateway.
+
+Work that a disaster recovery lost, and that was submitted again, keeps its original time.
+"""
 SUBMITTED_SQL = (
     "CASE WHEN s.attempt IS NOT NULL AND s.author <> s.student THEN min(s.queued_at, s.timestamp) "
     f"ELSE {FIRST_ACCEPTED_SQL} END"
 )
-"""The time that decides lateness. For a collected attempt, it is when the autosave was received."""
+"""SQL for the time that decides whether submission ``s`` is late.
+
+If staff submitted a quiz attempt from the student's autosave, it is the time at which that autosave was
+received.
+"""
 
 
 def supersedes_rejected_sql(version: str, rejected: str) -> str:
-    """Return an SQL condition: the student made the row aliased `version` after the one aliased `rejected`.
+    """Return an SQL condition: the submission aliased `version` supersedes the one aliased `rejected`.
 
-    Collected work, or an older version from a slower computer, may well be the less complete. Whatever its
-    clock said, rejected work was not made after it arrived.
+    The student must have made `version` themselves, and no earlier than the rejected work. Work that staff
+    collected, or an older version that merely arrived later, may be less complete. The rejected work's time
+    is capped at its arrival, in case its computer's clock was fast.
     """
     return f"""({version}.author = {version}.student
         AND {version}.queued_at >= min({rejected}.queued_at, {rejected}.timestamp))"""
@@ -331,7 +344,7 @@ HELD_SQL = f"""w.held AND NOT EXISTS (
     SELECT 1 FROM school_submissions x
     WHERE x.assignment = w.assignment AND x.student = w.student AND x.number > w.number
         AND NOT x.conflicting AND (NOT w.rejection OR {supersedes_rejected_sql("x", "w")}))"""
-"""Whether submission ``w`` is held, and no later version has counted."""
+"""An SQL condition: submission ``w`` awaits acceptance by staff, and no later version has counted."""
 ADMITTED_SQL = "(NOT s.rejection OR s.accepted_at NOT NULL)"
 """Whether submission ``s`` was accepted by its rule, or by staff after it was rejected."""
 _PRACTICE = f"(a.quiz IS NOT NULL AND r.grading = {GradingType.UNGRADED:d})"
@@ -341,7 +354,10 @@ _UNGRADED_TOPIC = (
 _VOLUNTARY = f"({_UNGRADED_TOPIC} AND r.due = {deadlines.NO_DUE_DATE})"
 _AWAITS_GRADES = f"((a.quiz IS NULL OR r.points > 0) AND NOT {_UNGRADED_TOPIC})"
 _HAS_VERSION_2 = "(SELECT rules_version >= 2 FROM school_settings)"
-"""Until then, added fields keep their defaults, so that older apps can read the rows."""
+"""An SQL condition: the school uses rules version 2 or later.
+
+Before that, the fields added in version 2 keep their defaults, so that older apps can read the rows.
+"""
 _IS_PRACTICE = f"{_PRACTICE} AND {_HAS_VERSION_2} AS is_practice"
 _COURSE = f"CASE WHEN {_HAS_VERSION_2} THEN e.course ELSE 0 END AS course"
 _SUBMISSION_TYPE = f"CASE WHEN {_HAS_VERSION_2} THEN r.submission_type ELSE 0 END AS submission_type"
@@ -392,7 +408,10 @@ _SCRIPT_STATE = f"""CASE WHEN {_IS_ON_PAPER} THEN coalesce((
     SELECT CASE WHEN NOT d.linked_bytes THEN {ScriptState.ABSENT:d}
         WHEN g.grade IS NULL THEN {ScriptState.TO_GRADE:d} ELSE {ScriptState.GRADED:d} END
     FROM {_NEWEST_SCRIPT}), {ScriptState.NO_SCRIPT:d}) END"""
-"""The `ScriptState`, given the latest grade ``g``. A script that links no pages records an absence."""
+"""SQL for the `ScriptState` of a student's paper test, given their latest grade ``g``.
+
+A script without pages records an absence.
+"""
 _HAS_SCRIPT_CHANGE = f"""CASE WHEN {_IS_ON_PAPER} AND g.grade IS NOT NULL THEN coalesce((
     SELECT CASE WHEN d.linked_bytes
         THEN NOT d.is_released AND (t.released IS NOT NULL OR d.position > g.position) END

@@ -75,7 +75,7 @@ from lms_desktop.trust.receipts import required_attestations
 from lms_desktop.wire import Since
 
 CONFIRMATION_WINDOW_MS = 2 * deadlines.MINUTE
-"""A storage node that has a remote submission this soon confirms its arrival time."""
+"""How soon after work from home arrives a storage node must have it, to confirm the gateway's time."""
 
 
 class Submission(Command):
@@ -90,7 +90,7 @@ class Submission(Command):
         size: The blob's size in bytes before encryption.
         file_commitment: The commitment to a nonce and the file list.
         details: The file list, comment and nonce, encrypted for the student and the staff.
-        permit: Required once the assignment has closed.
+        permit: Proof of the student's extension, which is required once the assignment has closed.
         collected_from: The student whose saved work this is, if one of their staff submits it.
         attempt: Required for a quiz. An attempt's first submission counts, unless staff replace it.
         remote: Sent through the gateway, whose `ArrivalProof` then decides the submission's time.
@@ -128,9 +128,10 @@ class SubmissionWithdraw(Command):
 
 
 class SubmissionAccept(Command):
-    """Make a held submission the current one (the student's staff). It keeps the time of its arrival.
+    """Accept a submission that was rejected or arrived after the closing date (the student's staff).
 
-    This is the only way in which a rejected submission can count. An erased one never can.
+    It becomes the student's current submission, and keeps the time of its arrival. This is the only way in
+    which a rejected submission can count. An erased submission cannot be accepted.
     """
 
     TRAITS = Trait.RESTORABLE
@@ -202,7 +203,10 @@ def _require_open_assignment(
 def _check_closing_date(
     db: Database, command: Submission, ctx: CommandContext, availability: deadlines.Availability, now: int
 ) -> bool:
-    """Return whether work is held. Reject it if not even its own clock puts it before the closing date.
+    """Return whether a submission missed the closing date, and must be held for staff to accept.
+
+    The command is rejected instead if it was made after that date even by the clock of the student's
+    computer.
 
     Work that a disaster recovery lost is judged at the time on its receipt.
     """
@@ -216,9 +220,12 @@ def _check_closing_date(
 
 
 def _claimed_time(db: Database, command: Submission, student: int) -> int | None:
-    """Return when work was first accepted, if it is sent again after a recovery and its claim is unused.
+    """Return the original acceptance time of work that is sent again after a disaster recovery lost it.
 
-    It is recognised by ``queued_at``, because a rule must not depend on the erasable ``file_commitment``.
+    Return None unless an unused `ReceiptClaim` matches the work.
+
+    The work is recognised by ``queued_at``, because a rule must not depend on the erasable
+    ``file_commitment``.
     """
     sql = f"""
         SELECT min(accepted) FROM school_claims q
@@ -241,7 +248,7 @@ def _require_claim(db: Database, assignment: int, student: int) -> None:
 
 
 def arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int | None:
-    """Return when a remote submission reached the gateway, or None if no proof of that counts."""
+    """Return when a submission from home reached the gateway, or None without a trusted proof of that."""
     if not command.remote:
         return None
     require(command.attempt is None and command.collected_from is None, Outcome.INVALID)
@@ -260,7 +267,7 @@ def arrival_time(db: Database, command: Submission, ctx: CommandContext) -> int 
 def _check_submission(
     db: Database, command: Submission, ctx: CommandContext, arrived: int | None
 ) -> tuple[AssignmentInfo, bool]:
-    """Return the assignment and whether the work is held, or reject the command."""
+    """Validate a submission. Return its assignment, and whether it must be held for staff to accept."""
     student = command.collected_from or ctx.author
     held = False
     if command.collected_from is not None:
@@ -299,8 +306,9 @@ def _is_conflicting(
 ) -> bool:
     """Return whether the submission is based on a version that another has since superseded.
 
-    An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
-    conflicts when it arrives. Remote work replaces an older version that was still waiting when it arrived.
+    If `replaces` is unknown, it may name a slower upload by the same student. This submission then wins, and
+    the slower upload conflicts when it arrives. Work from home also wins over an older version that had not
+    yet committed when the work reached the gateway.
     """
     if command.attempt is not None:
         is_claimed = _claimed_time(db, command, student) is not None
@@ -325,7 +333,7 @@ def _is_conflicting(
 
 
 def _held_versions(db: Database, assignment: int, student: int) -> set[int]:
-    """Return the held submissions that no later version has superseded."""
+    """Return the submissions that await acceptance by staff, and that no later version has superseded."""
     sql = f"SELECT submission FROM school_submissions w WHERE assignment = ? AND student = ? AND {HELD_SQL}"
     return {submission for (submission,) in db.execute(sql, (assignment, student))}
 
@@ -354,8 +362,8 @@ class SubmissionPlacement(NamedTuple):
 
     Attributes:
         assignment: Differs from the command's if that assignment has been unpublished.
-        holders: The result of `require_attestations`.
-        arrived: The result of `arrival_time`.
+        holders: The time at which each storage node confirmed that it has the files, by machine ID.
+        arrived: When work from home reached the gateway, or None.
     """
 
     course: int
@@ -568,17 +576,21 @@ class SubmissionRow(EncryptedRow):
 
     @property
     def is_rejected(self) -> bool:
-        """Whether it was rejected and staff have not accepted it. Only staff see such a version."""
+        """Whether this version was rejected and staff have not accepted it. Only staff see such a version."""
         return bool(self.rejection) and self.accepted_at is None
 
     @property
     def can_count(self) -> bool:
-        """Whether staff can grade it without accepting it first."""
+        """Whether staff can grade this version right away. A held or rejected one must be accepted first."""
         return not (self.held or self.is_rejected)
 
     @property
     def rests_on_gateway(self) -> bool:
-        """Whether only the gateway vouches for `timestamp`: no other machine had the work soon enough."""
+        """Whether the submission time of work from home depends on trusting the gateway alone.
+
+        That is so if no other machine had the work within `CONFIRMATION_WINDOW_MS`, or if the time at which
+        one first had it would make the work more days late.
+        """
         if self.committed is None:
             return False
         confirmed = min(self.committed, self.earliest_attestation or self.committed)
@@ -587,17 +599,17 @@ class SubmissionRow(EncryptedRow):
 
     @property
     def penalty_time(self) -> int | None:
-        """The time that decides a late penalty. Work that staff collected has none."""
+        """The time that decides a late penalty, or None if staff submitted the work for the student."""
         return self.timestamp if self.author == self.student else None
 
     @property
     def is_collected(self) -> bool:
-        """Whether staff submitted it from the student's saved work."""
+        """Whether staff submitted this version on the student's behalf, from the student's saved work."""
         return self.author != self.student
 
     @property
     def is_late(self) -> bool:
-        """Whether it was accepted after the due date."""
+        """Whether this version was accepted after the due date."""
         return self.timing is not deadlines.Timing.ON_TIME
 
     @property
@@ -701,7 +713,10 @@ def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, 
 
 
 def encrypted_blob_sizes(db: Database, after: int) -> list[tuple[bytes, int, int]]:
-    """Like `encrypted_blob_manifests`, but add each declared plaintext size, which the index lacks."""
+    """Return (manifest hash, log index, declared plaintext bytes) of the encrypted blobs after `after`.
+
+    Unlike `encrypted_blob_manifests`, this cannot be answered from the SQL index alone.
+    """
     return db.execute(
         "SELECT manifest, position, size FROM school_items "
         "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
@@ -720,6 +735,6 @@ def submission_storage_nodes(db: Database, submission: int) -> set[int]:
 
 
 def submission_arrival(db: Database, submission: int) -> int | None:
-    """Return when an accepted submission reached the gateway (Unix ms), if a proof of that counted."""
+    """Return when a submission from home reached the gateway (Unix ms), or None without a trusted proof."""
     row = db.execute("SELECT arrived FROM school_submissions WHERE submission = ?", (submission,)).fetchone()
     return None if row is None else row[0]

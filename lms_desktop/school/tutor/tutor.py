@@ -289,7 +289,10 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
 
 
 def _without_ciphertext(item: EncryptedItem) -> EncryptedItem:
-    """Leave the ciphertext to the log, where readers fetch it. A tombstone gives the row of an erasure."""
+    """Return a copy of an item without its ciphertext, which readers fetch from the log instead.
+
+    An erased item keeps its placeholder, so that replaying it gives the same row as erasing it.
+    """
     return item if item.ciphertext == ERASED_CIPHERTEXT else replace(item, ciphertext=b"")
 
 
@@ -447,7 +450,8 @@ def current_assignments(db: Database, course: int, now: int) -> list[int]:
 def published_documents(db: Database, course: int, assignment: int) -> frozenset[int]:
     """Return the IDs of a course's materials, assignments and headings, without drafts and archived ones.
 
-    Nodes cannot tell who was selected, so of the work for selected students only `assignment` is included.
+    Assignments for selected students are left out, except for `assignment`, because nodes cannot tell who was
+    selected.
     """
     sql = """
         SELECT material FROM school_materials WHERE course = :course AND NOT archived

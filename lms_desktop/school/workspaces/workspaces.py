@@ -39,7 +39,11 @@ class WorkspaceCheckpoint(RecordContent):
 
 
 class RestoredKeys(RecordContent):
-    """(commitment, key) of each autosave that a student made in a course before a passphrase reset."""
+    """The keys of the autosaves that a student made in a course before a passphrase reset.
+
+    Staff save them for the student, as (key commitment, key) pairs, so that the student can read that work
+    again.
+    """
 
     TYPE = "restored-keys"
     POLICY = RecordPolicy(
