@@ -72,7 +72,7 @@ class InstructorOverview:
         unanswered: The oldest unanswered questions, out of `unanswered_count` in total.
         missing: Overdue work, with a row for each student.
         unread_materials: Recent materials that some students have not read.
-        attendance_courses: Those in which the user can take attendance.
+        attendance_courses: The courses in which the user can take attendance.
         has_students: Whether the user teaches a current course that has any.
     """
 

@@ -130,7 +130,7 @@ class InboxItem:
         timestamp_ms: Time of the event in ms UTC, or 0 if it has none.
         number: Id of the record to open. Its type depends on `kind`. A group has none.
         course: Id of the related course, or 0.
-        notice: The full story of a rejection.
+        notice: The details of a rejected command, if the notification is about one.
         post: The post to show in the topic `number`.
     """
 

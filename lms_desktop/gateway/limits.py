@@ -26,8 +26,10 @@ class GatewayLimits(NamedTuple):
     """The gateway's limits. Rates are per student, over all their devices, unless stated otherwise.
 
     Attributes:
-        calls: Further calls are delayed, as are those over `query_ms` of the node's time.
-        submissions: Counted in started units of 4 KiB of their envelopes, as are other `commands`.
+        calls: Calls over this rate are delayed. So are queries that use more than `query_ms` of the node's
+            time.
+        submissions: Each submission costs one unit per started 4 KiB of its signed command. Other `commands`
+            are counted in the same way.
         backlog: With this many writes waiting in the node, only submissions are accepted.
         http_requests: Per address, which a whole school may share.
         page_bytes: The page's files, per address. Further requests wait for up to `page_wait_s`.

@@ -89,7 +89,7 @@ MAX_ARGUMENT_BYTES: Final = 256 << 10
 MIN_UPLOAD_COST: Final = 64 << 10
 COMMAND_UNIT_BYTES: Final = 4 << 10
 PIECE_REFUND: Final = 0.75
-"""The fraction of a call's rate-limit cost that is refunded for a file piece that never reaches the node."""
+"""The fraction of a call's rate-limit cost that is refunded when a file piece needs no call to the node."""
 
 
 class Bulkhead(Enum):

@@ -28,7 +28,7 @@ class Audience:
     Attributes:
         assignment: Its current ID, or 0 if it has not been saved.
         students: The enrolled students, by name.
-        overrides: By student, including those that wait in the outbox.
+        overrides: Each student's extension or exemption, including any that waits in the outbox.
     """
 
     course: int

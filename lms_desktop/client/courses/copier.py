@@ -40,7 +40,7 @@ class ItemCopy:
     """An item that is about to be copied into a course, with its position and visibility there.
 
     Attributes:
-        content: With its new dates.
+        content: The item's content, with its new dates.
         place: None for an announcement, which has no plan ID.
         source: The original if that is a draft, since its files are then encrypted.
         is_draft: Students do not see it at first. The copy of a draft is always a draft.

@@ -439,7 +439,7 @@ async def edit_assignment(
     Args:
         replaces: The revision that the edit is based on.
         paths: If not empty, these files replace the attachments.
-        rescale: See `with_scale`.
+        rescale: If the maximum points change, grades keep their percentages instead of their points.
         previous: See `send_edit`.
 
     Raises:

@@ -157,7 +157,7 @@ async def publish(
     """Upload and publish several materials. Nothing is published if any file is unreadable.
 
     Args:
-        place: Where they go in the plan. Each keeps its own plan ID.
+        place: Where the materials go in the plan. Each keeps its own plan ID.
 
     Returns:
         The ids of the new materials, and the result of the writes.

@@ -98,7 +98,7 @@ class PreparedRun:
     """A print run that may be previewed. Call `store_run` before any of it is printed or saved.
 
     Attributes:
-        students: See `PrintRun`.
+        students: The student of each copy, or `SPARE` for a copy without a name.
     """
 
     source: PrintSource

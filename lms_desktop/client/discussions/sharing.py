@@ -56,7 +56,7 @@ class _TopicAudience:
     """Who should hold the keys of a topic or its draft.
 
     Attributes:
-        recipients: By student or group.
+        recipients: The public keys to wrap topic keys for, by student or group ID.
         excluded: The enrolled students to whom it is not assigned.
     """
 

@@ -101,7 +101,7 @@ class GradebookCell(NamedTuple):
         extended: The end of the student's extension, in Unix ms.
         has_conflict: It is a manual draft that replaced a colleague's grade unseen.
         is_held: Work arrived after the closing date or was rejected, and staff have yet to accept it.
-        is_held_rejected: That work was rejected.
+        is_held_rejected: The held work was rejected, rather than received after closing.
         released_at: When `released` was released, in Unix ms.
         script_state: Only for staff, and only for work on paper.
     """

@@ -148,8 +148,8 @@ class QuizResults:
 
     Attributes:
         histories: The submitted attempts by student, oldest first, without those that a reopening replaced.
-        scripts: Those of a quiz on paper, which has no `histories`.
-        marks: By (student, item, slot).
+        scripts: The scanned tests of a quiz on paper. Such a quiz has no `histories`.
+        marks: Graders' marks for single responses, by (student, item, slot).
         kept: The saved scores that this build does not reproduce, by the `id` of their source.
     """
 

@@ -103,7 +103,7 @@ class ScriptSource:
     It has the same interface as `AttemptSource`. Work on paper is never late.
 
     Attributes:
-        answers: By `ItemPrompt.item`, in printed order.
+        answers: The answers that were read, by `ItemPrompt.item`, in printed order.
         secret: Keeps the slots of marks from revealing the responses.
     """
 

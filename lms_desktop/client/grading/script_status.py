@@ -19,9 +19,9 @@ class ScriptStatus(Record):
 
     Attributes:
         error: Why it cannot be decrypted. `content` is then empty.
-        digest: Its `page_digest`, for which grades are saved.
+        digest: The `page_digest` of the script. A grade stores this hash to record which pages were graded.
         saved_digest: The `GradeContent.script` of the latest saved grade.
-        released_digest: Likewise, of the released grade.
+        released_digest: The `GradeContent.script` of the released grade.
         unconfirmed_pages: How many of the student's pages are in the pile, and not in the script.
     """
 

@@ -35,7 +35,7 @@ class ScriptGeometry:
 
     Attributes:
         version: Its record's ID, which placed annotations have as their `submission`.
-        sizes: Of each page's image, before its `quarter_turns`.
+        sizes: The size of each page's image, before it is rotated.
     """
 
     version: int

@@ -164,7 +164,7 @@ class Pile:
 
     Attributes:
         can_edit: The user is an instructor.
-        runs: By run ID, oldest first.
+        runs: The print runs by ID, oldest first.
         pages: Every page, by ID and in order.
         students: The students whom the user teaches, and former ones who have pages, sorted by name.
     """

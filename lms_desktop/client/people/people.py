@@ -60,7 +60,7 @@ class InvitationResult:
     """The result of a bulk invitation.
 
     Attributes:
-        invitations: Those that were accepted or are still pending.
+        invitations: The invitations that were accepted or are still pending.
         rejected: The others, each with an error message.
         pending: How many of `invitations` have not committed, and so cannot be used yet.
         unsent: How many people were left when it stopped early.

@@ -258,7 +258,8 @@ class ItemExporter(NamedTuple):
 
     Attributes:
         heading: Untranslated. A declared record has its policy's label instead.
-        has_history: Export earlier versions too. Those of a script can hold a classmate's misplaced page.
+        has_history: Export earlier versions too. This is off for scripts, whose earlier versions can hold a
+            classmate's misplaced page.
     """
 
     kind: type[ItemPlaintext]

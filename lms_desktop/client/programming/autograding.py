@@ -28,9 +28,7 @@ class AutogradeState(Enum):
     SAVED = auto()
     MANUAL = auto()
     KEPT = auto()
-    """Not saved: the submission has a different automatic score, or an earlier version's grade still
-    counts.
-    """
+    """Not saved: the submission has another automatic score, or an earlier version's grade stays."""
     EDITED = auto()
     """A grader entered a different score for this submission. It is never replaced."""
     NOT_SAVED = auto()

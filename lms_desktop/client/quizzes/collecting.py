@@ -38,8 +38,10 @@ class AttemptVersion:
     Attributes:
         submission: None if it is only an autosave so far.
         received: When another computer is known to have had it, in cluster time.
-        is_late: That was after the deadline, or it `is_displaced`. Show both times.
-        is_displaced: It arrived in time, but was neither submitted in time nor the last save to arrive.
+        is_late: It was received after the deadline, or it `is_displaced`. Screens then show both times.
+        is_displaced: The autosave arrived in time, but was neither submitted in time nor the last to arrive.
+            It counts as late, because a modified app could otherwise choose among its saves after the
+            deadline.
     """
 
     save: SignedAnswers

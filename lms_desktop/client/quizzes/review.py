@@ -35,7 +35,7 @@ class _ScriptReview(Record):
     The questions are included because the student never gets the key of the quiz itself.
 
     Attributes:
-        pages: All those of the script that was scored.
+        pages: The IDs of all the pages of the script that was scored.
         questions: One for each result. The prompts have no pictures, which would be stored once per student.
     """
 
@@ -68,7 +68,7 @@ class ReviewedAttempt:
     Attributes:
         number: 0 for a script.
         responses: Those of a script have an `origin`, and their options are in printed order.
-        submission: It holds the uploaded files.
+        submission: The attempt's submission, which holds the uploaded files.
     """
 
     number: int

@@ -75,7 +75,7 @@ class CardLine:
     """One student of a tutor group.
 
     Attributes:
-        cells: By course.
+        cells: The student's grade from each subject, by course ID.
         card: The last card that was signed.
         seal: The public record of the student's current card for the term. Another tutor group may have
             signed that card.
@@ -111,7 +111,7 @@ class CardSheet:
     """A tutor group's report cards for one term. Its methods include unsaved edits in `comments`.
 
     Attributes:
-        subjects: By course, in the order of their titles.
+        subjects: The courses that the students take, by ID, in the order of their titles.
         warning: What the tutor group's own attendance leaves out, and which grades conflict.
     """
 

@@ -22,7 +22,7 @@ class CourseFigures:
     """A course's figures for a term.
 
     Attributes:
-        students: Current and former ones, except those with a grade that cannot be decrypted.
+        students: The figures of each current or former student whose grades can all be decrypted.
         warnings: What the figures leave out.
     """
 

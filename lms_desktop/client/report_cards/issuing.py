@@ -54,7 +54,7 @@ class TermLine:
 
     Attributes:
         is_expected: They took the course at the end of the term.
-        figures: The current ones. None if one of the student's grades cannot be decrypted.
+        figures: The student's current totals and attendance, or None if a grade cannot be decrypted.
         issued: The report that the tutor group has.
         replaced: A colleague's report that `issued` replaced unseen.
         queued: The ID and content of a report that waits in the outbox.

@@ -59,7 +59,7 @@ class AttentionReport:
     """Who needs attention in the user's courses.
 
     Attributes:
-        students: By descending weight, then by name.
+        students: The students who need attention, the most serious cases first and then by name.
         unreadable: The courses in which some students may need attention without being listed.
         has_students: Whether the user teaches anybody.
     """

@@ -103,7 +103,7 @@ class AnswerAutosave:
 
     Attributes:
         is_synced: `answer` is on enough computers to survive the loss of this one.
-        synced_at: The `TypedAnswer.time` of the last version that was, or 0.
+        synced_at: The `TypedAnswer.time` of the last version that was synced, or 0.
         is_delayed: The last attempt to sync failed. `error` gives the reason, if it is known.
         warning: Why earlier work may be missing from `answer`, or "". That work is never overwritten.
         quarantined: Saves from before a passphrase reset that await `resolve_quarantined`.

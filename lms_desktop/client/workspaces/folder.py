@@ -36,8 +36,8 @@ class FolderListing:
 
     Attributes:
         files: What can be synced.
-        empty_folders: Those whose names work on every computer.
-        problems: Why each other file of the student's cannot.
+        empty_folders: The empty folders whose names are valid on every computer.
+        problems: The reason for each of the student's files that cannot be synced.
         oversized: The `problems` that are due to the assignment's size limit.
         excluded: The kind of each generated file or folder.
         respelled: Old names of files that were renamed only in case, on a file system that ignores case.

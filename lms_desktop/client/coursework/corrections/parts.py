@@ -83,7 +83,7 @@ class CopyState:
         revision: The committed revision if it is published, and otherwise 0.
         values: The item's values, keyed by the field names of `ItemPart`, in a form that can be compared
             between courses.
-        work: Set for an assignment or quiz.
+        work: The assignment or quiz, or None for any other kind of item.
         is_waiting: It is a draft that an unsynced edit replaces.
     """
 
@@ -133,7 +133,7 @@ async def load_copy_state(session: Session, course: int, plan_id: int) -> CopySt
 async def _load_content(
     session: Session, course: int, item: PlanItem, work: Coursework | None
 ) -> tuple[PlanContent, int, bool]:
-    """Return the `content`, `revision` and `is_waiting` of an `CopyState`."""
+    """Return the `content`, `revision` and `is_waiting` of a `CopyState`."""
     if isinstance(item.draft, Draft):
         waiting = await find_waiting_edit(session, item.draft)
         return waiting or item.draft.content, 0, waiting is not None

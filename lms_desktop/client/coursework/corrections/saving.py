@@ -103,7 +103,7 @@ async def save_edit(session: Session, edit: CopyEdit, *, rescale: bool = True) -
     """Check and save the edit. Without a quorum, it waits in the outbox.
 
     Args:
-        rescale: See `with_scale`.
+        rescale: If the maximum points change, grades keep their percentages instead of their points.
 
     Returns:
         Sentences about anything that the user should check, or "".

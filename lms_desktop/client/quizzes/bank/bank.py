@@ -51,7 +51,7 @@ class ItemBank:
     """One course's questions, decrypted. `load` fetches only the batches that are new.
 
     Attributes:
-        questions: By ID, oldest first.
+        questions: The current questions by ID, oldest first.
         locale: The course's, as of the last `load`.
     """
 

@@ -54,8 +54,8 @@ async def save_quiz_draft(
     """Store a draft, which need not be complete, and cancel any schedule.
 
     Args:
-        slot: Its plan ID.
-        place: Positions a new one.
+        slot: The quiz's plan ID.
+        place: Where a new quiz goes in the course's plan.
 
     Raises:
         InvalidInputError: It is scheduled and there is no quorum, so the schedule could not be cancelled.
