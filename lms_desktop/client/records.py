@@ -471,7 +471,7 @@ async def delete_records(session: Session, rows: Sequence[RecordRow]) -> list[Wr
 async def delete_versions(
     session: Session, record_type: str, course: int, items: Sequence[int]
 ) -> list[WriteResult]:
-    """Like `delete_records`, by ID, so that the versions may still be waiting in the outbox."""
+    """Delete versions of records by ID. Unlike in `delete_records`, they may still be in the outbox."""
     results = []
     for start in range(0, len(items), MAX_RECORDS_PER_COMMAND):
         command = RecordDelete(course, tuple(items[start : start + MAX_RECORDS_PER_COMMAND]))

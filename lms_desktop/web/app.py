@@ -193,7 +193,7 @@ class App:
             await self._storage.write(dict.fromkeys([f"{owner}draft/{name}", f"{owner}sending/{name}"]))
 
     async def load_send_attempt(self, name: str) -> bytes:
-        """Return what `save_send_attempt` stored for an autosave, or b""."""
+        """Return the record of the last attempt to send the autosaved text `name`, or b""."""
         return await self._storage.read(f"{await self._owner()}sending/{name}") or b""
 
     async def save_send_attempt(self, name: str, attempt: bytes) -> None:

@@ -109,7 +109,9 @@ def storable(element: Element | None) -> Element | None:
 def storable_with_dates(
     build: Callable[[], Element], build_copy: Callable[[], Element] | None = None
 ) -> Element:
-    """Like `storable`, for an element that may say "tomorrow". Its copy is built with absolute dates.
+    """Build an element with relative dates, such as "tomorrow", and mark it as safe to store.
+
+    The copy that is stored on the device is built with absolute dates, as it may be read on another day.
 
     Args:
         build_copy: Builds the copy, if that must leave something out.

@@ -98,7 +98,7 @@ class AttendanceSummary:
         return None if self.rate is None else to_percent(self.rate, 1)
 
     def count(self, mark: Mark | None) -> int:
-        """Return the total for one of `COUNTED_MARKS`."""
+        """Return the number of lessons in which the student has `mark`. None counts the disputed lessons."""
         totals = (self.present, self.late, self.absent, self.excused, self.unresolved)
         return totals[COUNTED_MARKS.index(mark)]
 
@@ -121,7 +121,7 @@ class Attendee:
         return self.periods[-1][1] != date.max
 
     def is_enrolled_on(self, day: date) -> bool:
-        """Return whether they were enrolled for any part of a day."""
+        """Return whether the student was enrolled for any part of a day."""
         return any(first <= day <= last for first, last in self.periods)
 
     def is_listed_in(self, lesson: Lesson) -> bool:

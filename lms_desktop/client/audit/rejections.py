@@ -94,7 +94,7 @@ class RejectionNotice:
 
     @property
     def is_for_submission(self) -> bool:
-        """Whether it is about a submission."""
+        """Whether the notice is about a rejected submission."""
         return self.row.kind in WORK_KINDS
 
 

@@ -123,7 +123,9 @@ def resolve_effective(history: Iterable[DecryptedOverride]) -> dict[tuple[int, i
 
 
 async def get_permit_if_closing(session: Session, row: AssignmentRow) -> ExtensionPermit | None:
-    """Like `get_own_permit`, but disclose an extension only if a command sent now might need it.
+    """Return the proof of the student's extension, if a command that is sent now might need it.
+
+    Attaching the proof discloses the extension, so otherwise the result is None.
 
     The command may take a while to commit, and an offline node may not know that the assignment has closed.
     """

@@ -68,7 +68,10 @@ def category_changed_error() -> InvalidInputError:
 
 
 async def load_latest_scheme(session: Session, course: int) -> tuple[int | None, GradingScheme]:
-    """Like `load_scheme`, with the version's ID, which is None for the default."""
+    """Return a course's grading scheme, with the user's unsynced edits, as (version ID, scheme).
+
+    The ID is None if the course still has the default scheme.
+    """
     if queued := await find_queued_edit(session, f"scheme/{course}", GradingScheme):
         return queued
     record, default = await asyncio.gather(

@@ -39,7 +39,7 @@ VERSION_LENGTH: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class PrintSource:
-    """What can be printed for one assignment.
+    """A test on paper with what is needed to print it: its students, questions and earlier print runs.
 
     Attributes:
         students: The active students whom the user teaches, by name, including exempt ones.

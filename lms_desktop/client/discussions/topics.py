@@ -450,7 +450,7 @@ async def report_post(session: Session, row: TopicPostRow) -> WriteResult:
 
 
 async def report_version(session: Session, *, assignment: int, version: int) -> WriteResult:
-    """Like `report_post`, for a caller that has only the IDs."""
+    """Ask the staff to review a version of a classmate's post, given only its ID."""
     return await session.send(TopicPostReport(assignment, version), label=_("Report a post"))
 
 
@@ -460,7 +460,7 @@ async def mark_replies_read(session: Session, discussion: Discussion) -> None:
 
 
 async def mark_read(session: Session, *, assignment: int, replies: tuple[int, ...]) -> None:
-    """Like `mark_replies_read`, for a caller that has only the IDs of `Discussion.unread_replies`."""
+    """Clear a student's notifications for the replies with these IDs. Does not wait for the commit."""
     if not replies:
         return
     outbox = await session.outbox()

@@ -39,7 +39,7 @@ class Ambiguity:
 
 
 class ExistingFiles:
-    """An index of the files that new ones are added to."""
+    """An index of a submission's files, for deciding where newly chosen files belong among them."""
 
     def __init__(self, names: Sequence[str], submitted: Sequence[str], required: Sequence[str]) -> None:
         """Index the files.

@@ -68,7 +68,7 @@ async def preview_changes(session: Session, course: int, *edits: Edit, student: 
 
 
 def find_changes(book: Gradebook, edits: Sequence[Edit], now: int) -> list[GradeChange]:
-    """Like `preview_changes`, for a loaded baseline at `now` (Unix ms). Blocks."""
+    """Return how `edits` would change the grades and totals in `book` at `now` (Unix ms). Blocks."""
     return compare(apply_edits(book, (), now), apply_edits(book, edits, now))
 
 

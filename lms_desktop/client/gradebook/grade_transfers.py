@@ -138,7 +138,7 @@ async def offer_grades(
 
 
 async def list_offers(session: Session, *, course: int | None = None) -> list[OfferRow]:
-    """Return the open offers to one of the user's courses, or to all of them."""
+    """Return the undecided offers to transfer a student's grades into `course`, or any of the user's."""
     rows = await session.query(list_open_offers, session.person.number)
     return [row for row in rows if course in (None, row.course)]
 

@@ -29,7 +29,10 @@ async def preview_rescoring(session: Session, before: QuizResults, after: QuizRe
 async def preview_rescorings(
     session: Session, course: int, quizzes: Iterable[tuple[QuizResults, QuizResults]]
 ) -> list[GradeChange]:
-    """Like `preview_rescoring`, for the results before and after of several graded quizzes."""
+    """Return how grades would change if several quizzes were rescored. See `preview_rescoring`.
+
+    `quizzes` has each quiz's results before and after.
+    """
     edits = []
     others = []
     for before, after in quizzes:

@@ -56,7 +56,7 @@ async def save_grade_form(
     base_grade: int | None,
     choice: VersionChoice | None = None,
 ) -> None:
-    """Like `save_grade_form_soon`, but write it now."""
+    """Autosave a grading form to the local disk at once. See `save_grade_form_soon`."""
     save_grade_form_soon(
         session, assignment=assignment, student=student, content=content, base_grade=base_grade, choice=choice
     )

@@ -23,7 +23,7 @@ StoredResults = Iterable[tuple[Response, AnswerOrigin | None, ResponseResult]]
 
 @dataclass(frozen=True, slots=True)
 class SavedScore:
-    """What was saved for one attempt or script.
+    """The points that were stored when a quiz attempt or a test on paper was last scored.
 
     Attributes:
         reviews: The result of each response that had points. They are stored only for the counted attempt.
@@ -97,7 +97,10 @@ def find_saved_scores(
 
 
 def find_saved_script_score(row: GradingRow, results: StoredResults | None) -> dict[int, SavedScore]:
-    """Like `find_saved_scores`, for a script. `results` is None if the stored ones cannot be read."""
+    """Return the saved score of a student's test on paper, keyed by the student's ID.
+
+    `results` are the stored per-question results, or None if they cannot be read.
+    """
     if results is None and row.script.saved_digest != row.script.digest:
         return {}  # The total was given for other pages.
     if results is None:

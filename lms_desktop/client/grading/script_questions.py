@@ -38,7 +38,7 @@ class ScriptQuestion:
 
     @property
     def awaits_points(self) -> bool:
-        """Whether it is graded by hand, and has no points yet."""
+        """Whether the question must be graded by hand, and has no points yet."""
         return self.is_graded_by_hand and self.scored.points is None
 
 

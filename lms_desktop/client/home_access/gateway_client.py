@@ -250,7 +250,10 @@ class GatewayClient(Link):
             channel.fail_all(self.problem)
 
     async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
-        """See `Link.call`. Chunks ignore `timeout_s`, and fail after a silence of `timeouts.piece_s`."""
+        """Send a request through the gateway and return the response. Raises like `Link.call`.
+
+        Chunk transfers ignore `timeout_s`, and fail after `timeouts.piece_s` without progress.
+        """
         if isinstance(request, GetChunkProgress):  # this connection is the slow one, in either direction
             return cast(ResponseT, self._transferred.get(request.digest, 0))
         if isinstance(request, PutChunk | FetchChunk):

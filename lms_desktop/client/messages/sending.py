@@ -93,7 +93,7 @@ async def list_addressees(session: Session, *, course: int) -> list[Addressee]:
 
 
 async def list_non_submitters(session: Session, *, course: int, assignment: int) -> list[Addressee]:
-    """Like `list_addressees`, but only the students without a current submission to an assignment or quiz."""
+    """Return the user's students who have no current submission to an assignment, to message them."""
     students = await _load_students(session, await get_course(session, course))
     accommodations = await load_accommodations(session)
     statuses = await session.query(

@@ -136,7 +136,7 @@ class StudentPages:
 
     @property
     def is_confirmed(self) -> bool:
-        """Whether they have a script, and nothing has changed since it was confirmed."""
+        """Whether the student has a confirmed script, and their pages have not changed since."""
         if self.confirmed is None or self.is_absent:
             return False
         return not self.pages or (self.confirmed.content == self.proposed and not self.is_blocked)

@@ -87,7 +87,10 @@ def encode_review(
 def encode_script_review(
     key: QuizKey, pages: Iterable[int], responses: Sequence[ScoredResponse], *, show_answers: bool
 ) -> bytes:
-    """Like `encode_review`, for the script with these page IDs. Without `responses`, it hides the results."""
+    """Return the padded plaintext of a student's results in a quiz on paper, whose scans are `pages`.
+
+    With no `responses`, the student is told that their results are not available.
+    """
     results, size = _released_results(key, responses, show_answers=show_answers)
     questions = tuple(
         (replace(scored.prompt, images=()), scored.origin) for scored in responses if scored.origin

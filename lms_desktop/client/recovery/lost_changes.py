@@ -91,7 +91,7 @@ class LostChange:
 
     @property
     def content(self) -> Record | None:
-        """Its decrypted content; for a draft, what it would publish."""
+        """The command's decrypted content. For a draft, this is the item that it would publish."""
         return decode_content(self.plaintext) if isinstance(self.plaintext, DraftContent) else self.plaintext
 
     def fields(self) -> Iterator[tuple[str, Any]]:

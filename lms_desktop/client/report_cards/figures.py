@@ -94,7 +94,10 @@ async def load_figures(session: Session, *, course: int, term: SchoolTerm) -> Co
 
 
 async def calculate_figures(session: Session, book: Gradebook, term: SchoolTerm) -> CourseFigures:
-    """Like `load_figures`, for a fully loaded gradebook of the whole year whose totals leave out drafts."""
+    """Calculate each student's totals, missing work and attendance for a term's report.
+
+    `book` must be fully loaded, cover the whole year and leave drafts out of its totals.
+    """
     attendance, disputes = await load_attendance_counts(session, course=book.course.course, term=term)
     year = period_results(year_so_far(book, term, await session.now_ms()))
     students = {

@@ -39,7 +39,10 @@ class ChosenFolder(Record):
 
 @dataclass(slots=True)
 class Selection:
-    """The result of `select_files`. Ambiguous paths are in `files` under their own names."""
+    """The checked, excluded and ambiguous files that `select_files` found in the paths a student chose.
+
+    A path whose place in the submission is ambiguous is also in `files`, under its own name.
+    """
 
     files: list[CheckedFile | InvalidFileError] = field(default_factory=list)
     excluded: list[Excluded] = field(default_factory=list)

@@ -100,7 +100,7 @@ class AssignmentDetails:
 
     @property
     def is_returned_on_paper(self) -> bool:
-        """Whether it was written on paper and its grade is released, so nothing is left to do."""
+        """Whether the work was done on paper and its grade is released, so nothing is left to do."""
         return self.row.content.is_on_paper and self.grade is not None
 
 

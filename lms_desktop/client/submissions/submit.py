@@ -254,7 +254,10 @@ async def prepare_submission(
 async def compare_with_assignment(
     session: Session, *, assignment: int, results: Sequence[CheckedFile | InvalidFileError]
 ) -> PreparedSubmission:
-    """Like `prepare_submission`, for files that have been checked already. It reads none of them."""
+    """Compare validated files with the assignment's requirements and the student's last submission.
+
+    Unlike `prepare_submission`, this reads none of the files.
+    """
     row, previous = await asyncio.gather(
         get_assignment(session, assignment), new_selection(session, assignment=assignment)
     )

@@ -25,7 +25,7 @@ from lms_desktop.trust.receipts import FileEntry
 
 @dataclass(frozen=True, slots=True)
 class CollectableWork:
-    """What collecting would take from one student.
+    """One student's saved work, which staff can collect as a submission, or the reason to skip it.
 
     Attributes:
         saved_at: When their app recorded the last change, in Unix ms, or 0.

@@ -56,7 +56,7 @@ class WorkspaceFile(Record):
 
     @property
     def is_starter(self) -> bool:
-        """Whether it is exactly as the instructor provided it."""
+        """Whether the file is a starter file, exactly as the instructor provided it."""
         return self.key is None
 
 

@@ -44,7 +44,7 @@ NEW_REPLY_S: Final = 300
 
 
 class PostFormKind(StrEnum):
-    """What the text of a form becomes."""
+    """Whether a form's text is sent as a new post, a reply or an edit."""
 
     POST = "post"
     REPLY = "reply"

@@ -43,12 +43,12 @@ class RosterResult:
 
 
 async def open_roster(path: Path, script: str = "") -> tuple[RosterTable, ...]:
-    """Run `read_tables` in a thread."""
+    """Read a roster file's tables in a worker thread. See `read_tables`."""
     return await asyncio.to_thread(read_tables, path, script)
 
 
 async def preview_table(session: Session, table: RosterTable, options: RosterOptions) -> RosterPlan:
-    """Run `plan_import` against the school's current accounts and classes."""
+    """Return what importing a roster would change in the school's current accounts and classes."""
     accounts = await people.list_accounts(session)
     cohorts = await session.query(list_cohorts)
     return await asyncio.to_thread(plan_import, table, options, session.cluster_id, accounts, cohorts)
