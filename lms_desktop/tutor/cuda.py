@@ -28,7 +28,7 @@ def release_memory() -> None:
 
 
 def is_out_of_memory(error: BaseException | None) -> bool:
-    """Return whether an allocation failed. The CUDA runtime and cuBLAS report that only in the message."""
+    """Return whether an error means that memory ran out. CUDA and cuBLAS say so only in the message."""
     import torch
 
     if isinstance(error, torch.OutOfMemoryError | MemoryError):

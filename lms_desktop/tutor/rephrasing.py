@@ -16,7 +16,11 @@ from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_lang
 from lms_desktop.tutor.task_hints import find_worked_example
 
 MAX_REPHRASINGS: Final = 4
-"""Less than `MAX_HISTORY_TURNS`, so that the topic is still in the history of the last one."""
+"""The most alternative explanations that are offered for one question.
+
+It is less than `MAX_HISTORY_TURNS`, so that the original question is still in the history of the last
+request.
+"""
 _SIMILARITY_RATIO: Final = 0.75  # of the best sentence's cosine; anything lower is about something else
 _SHORTER_RATIO: Final = 0.6  # of the answer's length; a longer key sentence would only repeat it
 

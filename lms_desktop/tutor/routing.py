@@ -32,12 +32,13 @@ _NEEDS_HISTORY: Final = (RelevanceReason.HINT, RelevanceReason.REPHRASE, Relevan
 
 
 class RoutedQuestion(NamedTuple):
-    """A question in its context.
+    """A classified question, after its conversation, assignment and attached work are taken into account.
 
     Attributes:
         task: The task that the conversation was last about, if any.
         hinted_tasks: The task number of each hint so far, including this turn's; 0 if there was no task.
-        asks_for_solution: Whether this turn does, even if it is answered as a traceback.
+        asks_for_solution: Whether this message asks for a solution, even if it is answered by explaining a
+            traceback.
         evidence: The passages that answer it, if the decision depended on them.
         rephrasings: The number of consecutive requests to rephrase, including this turn. If it is not 0, the
             classification has the query of the question before them.
@@ -66,7 +67,10 @@ class QuestionRouter:
     reranker: Reranker | None = None
 
     def route(self, request: AuthorisedQuestion, classification: Classification) -> RoutedQuestion:
-        """Put the result of `classify_questions` into context. This may embed the earlier questions."""
+        """Adjust a question's classification for its conversation, assignment and attached work.
+
+        Earlier questions are classified again where they matter, which runs the encoder.
+        """
         previous = None
         if classification.decision.reason in _NEEDS_HISTORY:
             turns = [
@@ -82,7 +86,11 @@ class QuestionRouter:
         return self._weigh_evidence(request, routed)
 
     def search(self, request: AuthorisedQuestion, result: Classification) -> Evidence:
-        """Find the answer in the materials that the student may read. Assignments contain no answers."""
+        """Search the course for passages that answer a question.
+
+        Closed documents and unreleased solutions are excluded, and so are assignments, which contain no
+        answers.
+        """
         excluded = {*request.closed, *request.solutions, *self.tasks}
         is_follow_up = result.decision.reason == RelevanceReason.FOLLOW_UP
         if is_follow_up and self.reranker is not None and not refers_back(request.text):
@@ -146,9 +154,10 @@ class QuestionRouter:
         return apply_assignment_context(request, (), result)
 
     def _classify_error(self, request: AuthorisedQuestion, traceback: Traceback) -> Classification:
-        """Accept any traceback. The score still says whether the course covers its topic.
+        """Classify a message with a traceback. It is always answered, whatever its relevance score.
 
-        A failed test names no topic, so the task that is closest to the program supplies it.
+        The error message is the search query. A failed test's message names no topic, so the assignment task
+        that is most similar to the student's program is used instead.
         """
         topic = traceback.summary
         if traceback.is_test_failure:

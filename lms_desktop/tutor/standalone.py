@@ -108,7 +108,7 @@ class TrialCourse:
 
 
 def load_trial_course(folder: Path, script: str = "") -> TrialCourse:
-    """Collect the documents in a folder. `script` is that of `Document`.
+    """Collect a folder's documents as a course. `script` is their writing system (ISO 15924), for OCR.
 
     Raises:
         TrialError: The folder is missing, has too many files or has no supported ones.
@@ -261,7 +261,8 @@ class Trial:
     def ask(self, question: TrialQuestion) -> TrialResult:
         """Answer one question, blocking until it is done.
 
-        If its `previous` is the question that was asked last, it continues that conversation.
+        If `question.previous` is the question that was asked last, the conversation continues with its
+        history.
 
         Raises:
             TrialError: A thread has crashed.

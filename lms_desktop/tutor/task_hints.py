@@ -160,7 +160,7 @@ class TaskHelp:
         return RelevanceReason.HINT, (*self._starting_point(), *page_references)
 
     def _starting_point(self) -> tuple[QuotedPassage, ...]:
-        """Quote the part that was asked about, or otherwise the task's first part."""
+        """Quote the lettered part of the task that was asked about, or else the task's first part."""
         task = self.task
         if task is None:
             return ()

@@ -36,7 +36,7 @@ class _Equation(NamedTuple):
 
     @property
     def is_solved(self) -> bool:
-        """Whether it is like `x = 4` or `8/2 = x`."""
+        """Whether one side is a lone variable and the other has none, as in `x = 4` or `8/2 = x`."""
         kinds = [side.kind for side in (self.left, self.right) if side.variables]
         return kinds == ["variable"]
 
@@ -49,7 +49,8 @@ def check_algebra(equalities: Sequence[Equality]) -> dict[int, StepFinding]:
     """Check equalities with variables, in the order written.
 
     Returns:
-        The findings by position. Given equations, definitions and given values have none.
+        The finding for each step, by its index in `equalities`. A problem's starting equation, a definition
+        and a given value are not steps, and have no entry.
     """
     findings = {}
     equations = []
@@ -102,7 +103,10 @@ def _solve(equality: Equality, left: Expression, right: Expression) -> tuple[flo
 
 
 def _is_simplification(equation: _Equation, others: Sequence[_Equation]) -> bool:
-    """Tell `2(x + 3) = 2x + 3` from an equation that goes on to be solved, and from a formula."""
+    """Return whether an equality is meant as a simplification, such as the wrong `2(x + 3) = 2x + 3`.
+
+    It is not if it is a formula such as `y = 2x`, or if the `others` go on to solve it as an equation.
+    """
     left = equation.left
     right = equation.right
     if left.kind == "variable" or not right.variables or not right.variables <= left.variables:
@@ -130,7 +134,11 @@ def _has_roots(equation: _Equation, roots: Sequence[float]) -> bool:
 
 
 def _check_solving(equations: Sequence[_Equation]) -> dict[int, StepFinding]:
-    """Check equations in the same variables. After a solution, one that does not fit starts a new problem."""
+    """Check the steps of solving equations in the same variables, and return the findings by position.
+
+    Once a problem is solved, an equation that does not follow from it starts a new problem and is not a
+    mistake.
+    """
     findings: dict[int, StepFinding] = {}
     problem: list[_Equation] = []
     if [equation.is_solved for equation in equations] == [True, False]:  # "does x = 5 solve 3x + 1 = 10?"
@@ -164,7 +172,7 @@ def _check_step(problem: Sequence[_Equation], step: _Equation) -> StepFinding:
 
 
 def _are_among(roots: Sequence[float], others: Sequence[float]) -> bool:
-    """Return whether there are roots, and all of them are among `others`."""
+    """Return whether `roots` is not empty, and each of them is in `others`."""
     return bool(roots) and all(is_among(root, others) for root in roots)
 
 
@@ -186,7 +194,10 @@ def _states(step: _Equation, root: float) -> bool:
 
 
 def _is_multiple(first: _Equation, second: _Equation) -> bool:
-    """Return whether the differences between their sides are in a constant ratio, as after moving a term."""
+    """Return whether one equation's `left - right` is a non-zero constant multiple of the other's.
+
+    The equations are then equivalent, as after moving a term or dividing both sides by a number.
+    """
     differences = [
         Expression("sum", (equation.left, Expression("negative", (equation.right,))))
         for equation in (first, second)
@@ -232,7 +243,10 @@ def _mentions(step: _Equation, root: float) -> bool:
 def _check_by_substitution(
     equations: Sequence[_Equation], findings: dict[int, StepFinding]
 ) -> dict[int, StepFinding]:
-    """Put the final values into the equations that could not be solved here, such as those of a system."""
+    """Check the student's final values by substituting them into equations that `solve` cannot handle.
+
+    This covers systems of equations. If an equation fails, the last stated value is reported as wrong.
+    """
     solved = [equation for equation in equations if equation.is_solved and equation.roots]
     results = {}
     for equation in equations:

@@ -54,7 +54,10 @@ def check_arithmetic(equality: Equality) -> StepFinding:
 
 
 def is_rounding(exact: Decimal, written: Side, notation: Notation = PLAIN) -> bool:
-    """Return whether a single number is `exact` rounded or cut off, or rounded up to a whole number."""
+    """Return whether the `written` side is a single number that is an acceptable rounding of `exact`.
+
+    Ordinary rounding, dropping decimals and rounding up to a whole number are all accepted.
+    """
     value = _value(written, notation)
     if not written.is_number or not value:
         return False
@@ -101,7 +104,7 @@ def _compare(equality: Equality, notation: Notation) -> StepResult:
 
 
 def _with_percentage(equality: Equality) -> Equality:
-    """Read "20% of 50" as a product, whatever the word is."""
+    """Rewrite a left side such as "20% of 50" as 20% × 50, whichever word is between the numbers."""
     left = equality.left
     if left.neighbour is None or not left.neighbour.text.endswith("%") or not left.is_number:
         return equality
@@ -113,7 +116,11 @@ def _joined(number: Symbol, operator: str, side: Side) -> Side:
 
 
 def _is_doubtful(equality: Equality) -> bool:
-    """Return whether the sign may mean "corresponds to", or the notation has meanings that are not tried."""
+    """Return whether an equality that does not hold exactly is too ambiguous to call wrong.
+
+    The equals sign may mean "corresponds to", as in "1 m = 100 cm", or the notation may have another meaning,
+    as in the time 1:30.
+    """
     left, right = equality.left, equality.right
     symbols = left.symbols + right.symbols
     if right.neighbour is not None and right.is_number and _has_parts(equality):
@@ -131,7 +138,7 @@ def _is_doubtful(equality: Equality) -> bool:
 
 
 def _has_parts(equality: Equality) -> bool:
-    """Return whether the result may go on, as in "3 remainder 2" and "2 hours 15 minutes"."""
+    """Return whether the result may have a second part, as in "3 remainder 2" or "2 hours 15 minutes"."""
     is_division = any(symbol.text in "/÷:" for symbol in equality.left.symbols)
     return is_division or bool(equality.right.neighbour and equality.right.neighbour.unit)
 
@@ -141,7 +148,10 @@ def _units(side: Side) -> set[str]:
 
 
 def _guesses(equality: Equality) -> Iterator[tuple[Equality, Notation]]:
-    """Yield readings that a careless but sound calculation could have."""
+    """Yield other interpretations under which a carelessly written equality might be correct.
+
+    Examples are an unstated change of units, 3.14 for π, and a running total such as `3 + 4 = 7 * 2 = 14`.
+    """
     left, right = equality.left, equality.right
     yield equality, Notation(percent_as_unit=True)
     for side in chain(_other_left_sides(left), _percentage_changes(left)):
@@ -184,7 +194,7 @@ def _follows_operand(side: Side, index: int) -> bool:
 
 
 def _percentage_changes(left: Side) -> Iterator[Side]:
-    """Yield `80 + 10%` and "10% off 80" as a calculator or a shop means them."""
+    """For an amount and a percentage, as in "10% off 80", yield the amount plus and minus that share."""
     percentages = [number for number in left.numbers if number.text.endswith("%")]
     if len(left.numbers) == 2 and len(percentages) == 1:
         (amount,) = set(left.numbers) - set(percentages)

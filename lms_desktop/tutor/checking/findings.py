@@ -7,7 +7,7 @@ from lms_desktop.tutor.checking.mistakes import Mistake
 
 
 class StepResult(Enum):
-    """Whether a step holds. Nothing says whether it is the right step to take."""
+    """The outcome of checking one step: whether it is true, not whether it helps to solve the problem."""
 
     HOLDS = auto()
     ROUNDED = auto()  # holds only if the result is rounded

@@ -34,7 +34,10 @@ Rewrite = tuple[Mistake, Expression]
 
 
 def wrong_results(expression: Expression) -> list[Rewrite]:
-    """Return what each wrong method makes of an expression, in the order of `Mistake`."""
+    """Return (mistake, resulting expression) pairs for the ways to get an expression wrong.
+
+    They are sorted in the order of `Mistake`.
+    """
     rewrites = [*islice(_rewrite_anywhere(expression), MAX_REWRITES), (Mistake.SIGN, _negative(expression))]
     for power in ("10", "100", "1000", "0.1", "0.01", "0.001"):
         rewrites.append((Mistake.POWER_OF_TEN, _product(expression, _number(power))))
@@ -42,7 +45,7 @@ def wrong_results(expression: Expression) -> list[Rewrite]:
 
 
 def wrong_rearrangements(side: Expression) -> list[Rewrite]:
-    """Return what each wrong method makes of one side of an equation, in the order of `Mistake`."""
+    """Like `wrong_results`, for one side of an equation. It adds mistakes in moving terms and factors."""
     rewrites = list(islice(_rewrite_anywhere(side), MAX_REWRITES))
     if side.kind == "sum":
         for index, term in enumerate(side.operands):

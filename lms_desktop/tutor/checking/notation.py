@@ -35,7 +35,7 @@ class Notation(NamedTuple):
 
 PLAIN: Final = Notation()
 NOTATIONS: Final = (PLAIN, Notation(decimal_comma=True), Notation(whole_divisor=True), Notation(degrees=True))
-"""An equality holds if it does in any of these."""
+"""The standard ways to read a student's notation. An equality holds if it is true in any of them."""
 
 _OPERATORS: Final = {"x": "*", "X": "*", ":": "÷", "±": "+"}
 _POINT_AS_THOUSANDS: Final = Locale(decimal=",", group=".")

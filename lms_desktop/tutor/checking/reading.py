@@ -1,7 +1,7 @@
 """Finds the equalities in free text, such as `26 days x $10/day = $260` in the middle of a sentence.
 
 Only symbols and spacing are used, so it works in any language. A word after a number is a unit, and any other
-word ends the mathematics. Where that may have cut a side short, the side says so.
+word ends the mathematics. If part of a side may have been lost that way, `Side.is_cut` is set.
 """
 
 import re
@@ -50,7 +50,7 @@ class Side(NamedTuple):
     Attributes:
         symbols: Empty if the side is a name, such as "density".
         neighbour: A number that is at most a word away, as in "half of 10" or "3 remainder 2".
-        is_cut: It touches something unreadable, which may belong to it.
+        is_cut: Whether the side may be incomplete, because it adjoins something that could not be read.
     """
 
     symbols: tuple[Symbol, ...]
@@ -68,7 +68,7 @@ class Side(NamedTuple):
 
     @property
     def is_number(self) -> bool:
-        """Whether it is a single number, with or without a sign."""
+        """Whether the side is a single number, with or without a sign."""
         kinds = [symbol.kind for symbol in self.symbols]
         return kinds in ([SymbolKind.NUMBER], [SymbolKind.OPERATOR, SymbolKind.NUMBER])
 
@@ -185,7 +185,11 @@ def read_work(text: str, locale: Locale = NO_LOCALE) -> Iterator[Equality | Othe
 
 
 def find_conclusion(text: str, last: Equality) -> OtherMathematics | None:
-    """Return the last text after `last` that has a number other than its result, such as "so it is 84"."""
+    """Return the student's closing remark, such as "so it is 84", if it states a new number.
+
+    That is the last line after the final equality, `last`, that has a number other than that equality's
+    result. Returns None if there is no such line.
+    """
     lines = _normalise_lines(text)
     lines[last.line - 1] = lines[last.line - 1][last.end :]
     is_result = last.right.is_number and (not last.left.variables or len(last.left.symbols) == 1)
@@ -203,7 +207,11 @@ def has_words(text: str) -> bool:
 
 
 def _normalise_lines(text: str) -> list[str]:
-    """Unify signs and spaces, and remove list markers. A dash is one only if every equality has it."""
+    """Split a text into lines with normalised signs and spaces, and without list markers.
+
+    A leading dash could be a minus sign, so it is a bullet only if there are several equalities and all start
+    with one.
+    """
     lines = [" ".join(line.split()) for line in text.translate(_SIGN_VARIANTS).splitlines()]
     lines = [_PLUS_MINUS.sub(" ±", _LIST_MARKER.sub("", line)) for line in lines]
     equalities = [line for line in lines if "=" in line]
@@ -259,7 +267,11 @@ def _scan(line: str) -> Iterator[Symbol]:
 
 
 def _has_attached_units(line: str) -> bool:
-    """Tell `100m / 20s = 5m/s` from `3a + 2b`: quantities with different units are not added."""
+    """Return whether the letters after numbers are units (`100m / 20s = 5m/s`), not variables (`3a + 2b`).
+
+    A line with a plus or minus is taken to have variables, because quantities with different units are not
+    added.
+    """
     suffixes = set(_ATTACHED_LETTERS.findall(line))
     return len(suffixes) > 1 and not set("xy") & set("".join(suffixes)) and not set("+-−") & set(line)
 
@@ -278,7 +290,11 @@ def _is_variables(word: Symbol, line: str, letters: set[str]) -> bool:
 def _with_unit(
     number: Symbol, line: str, letters: set[str], has_attached_units: bool, follows_equals: bool
 ) -> Symbol:
-    """Give a number the words after it. They join its span only if the calculation goes on after them."""
+    """Return a number token with the word after it as its unit, unless that is a variable or function.
+
+    If the calculation continues after the unit, as in "26 days x 10", the token is extended over the unit, so
+    that the words do not end the expression.
+    """
     match = _UNIT.match(line, number.end)
     if match is None:
         return number
@@ -335,7 +351,7 @@ def _resolve_times(symbols: list[Symbol]) -> list[Symbol]:
 
 
 def _starts_negative_factor(symbols: Sequence[Symbol], index: int) -> bool:
-    """Tell `3 x -2` from `3x - 2`."""
+    """Return whether the `x` at `index` is spaced like the product `3 x -2`, and not like `3x - 2`."""
     before, cross, minus, *rest = symbols[index - 1 : index + 3]
     is_spaced = before.end < cross.start and cross.end < minus.start
     return is_spaced and minus.text in "-−" and bool(rest) and rest[0].start == minus.end
@@ -420,7 +436,7 @@ def _with_following(side: Side, nearest_first: Sequence[Symbol]) -> Side:
 
 
 def _starts_with_operator(side: Side) -> bool:
-    """A minus that touches its operand is a sign."""
+    """Return whether a side starts with a binary operator. The minus in `-3` is a sign, not an operator."""
     first, *rest = side.symbols
     is_sign = first.text in "-−" and bool(rest) and rest[0].start == first.end
     return first.kind is SymbolKind.OPERATOR and not is_sign

@@ -1,6 +1,7 @@
-"""Recognises requests for a verdict on a student's own work, and keeps that work from the language model.
+"""Recognises when a student asks whether their work is right, and keeps it from the language model.
 
-A request is declared (**Check my work**), evident from its equalities, or found by the intent classifier.
+The student may press **Check my work**, write a message with calculations in it, or ask in words that the
+intent classifier recognises.
 """
 
 from collections.abc import Sequence
@@ -26,15 +27,21 @@ from lms_desktop.tutor.relevance.intent import Intent
 
 CLEAR_REQUEST_PROB: Final = 0.4
 POSSIBLE_REQUEST_PROB: Final = 0.15
-"""From here on a message gets no generated text, and any steps in it are checked."""
+"""The probability of a request to check work, from which a message gets no generated text.
+
+Any steps in such a message are checked.
+"""
 POSSIBLE_RESULT_PROB: Final = 0.05
-"""From here on a message with a number gets no generated text: it may propose a result."""
+"""A message with a number gets no generated text if it is at least this likely to ask for a check.
+
+The threshold is low because the number may be a proposed answer.
+"""
 _MIN_CALCULATIONS: Final = 2  # a single one may be the subject of a question: "why is 2^0 = 1?"
 _UNREAD: Final = (StepResult.UNCHECKED, StepResult.TOO_LARGE)
 
 
 class WorkScreening(NamedTuple):
-    """How to treat a message.
+    """The result of `screen_for_work`: a verdict on the student's work, and whether a model may reply.
 
     Attributes:
         work_check: What to tell the student about their work, or "" if they did not ask.
@@ -48,10 +55,10 @@ class WorkScreening(NamedTuple):
 def screen_for_work(
     request: AuthorisedQuestion, reason: str, classifier: RelevanceClassifier
 ) -> WorkScreening:
-    """Check the work in a message if it asks for that.
+    """Check a student's work if the message asks for that, and decide whether a model may see the message.
 
     Args:
-        reason: The message's `RelevanceReason`, before it is put into context.
+        reason: The classifier's `RelevanceReason`, before routing adjusts it for the conversation.
     """
     is_declared = request.study is not None and request.study.kind is StudyKind.CHECK
     if request.study is not None and not is_declared:
@@ -97,7 +104,11 @@ def _count_calculations(steps: Sequence[CheckedStep]) -> int:
 
 
 def _request_probability(text: str, classifier: RelevanceClassifier) -> float:
-    """Also score the first and last sentences, because the work between them drowns out the request."""
+    """Return the probability that a message asks whether the student's work is right.
+
+    This is the highest of the scores for the whole text, its first sentence and its last, because long
+    working between them would drown out the request.
+    """
     sentences = [line[start:end] for line in text.splitlines() for start, end in split_sentences(line)]
     texts = list(dict.fromkeys([text, *sentences[:1], *sentences[-1:]]))
     return float(classifier.intent_probability(texts, Intent.VERDICT).max())

@@ -16,7 +16,7 @@ _RELATIVE_ERROR: Final = 1e-9
 _REPEATED_ROOT_ERROR: Final = 1e-4  # rounding splits a repeated root into several
 
 _Coefficients = NDArray[np.float64]
-"""Lowest degree first."""
+"""The coefficients of a polynomial, lowest degree first."""
 
 
 class _Ratio(NamedTuple):

@@ -19,7 +19,7 @@ from lms_desktop.tutor.checking.reading import (
 )
 
 MAX_COST: Final = 1_500
-"""The budget for one text. Each symbol costs 1."""
+"""The limit on the effort of checking one text. Each symbol costs 1, and functions and units cost more."""
 _FUNCTION_COST: Final = 40  # of a function, a root or any power but a small whole one
 _UNIT_COST: Final = 10  # of each different unit, whose conversions may be tried
 
@@ -37,13 +37,14 @@ class CheckedStep(NamedTuple):
 def check_work(text: str, *, allows_algebra: bool = True, locale: Locale = NO_LOCALE) -> list[CheckedStep]:
     """Return the steps in a text, in order. Names and given values, such as `mass = 60 g`, are not steps.
 
-    If the last step holds, any later text with another number is added as an `UNCHECKED` step.
+    If the last step holds, any later text with another number is added as an `UNCHECKED` step, so that the
+    verdict does not seem to confirm a conclusion such as "so it is 84".
 
     Args:
         text: Prose or lines of working, in any language.
         allows_algebra: If false, steps with variables are `WITHHELD`.
-        locale: The course's, which decides what 25.000 is. A step that holds only with the other meaning is
-            `UNCHECKED`. Without a locale, either meaning will do.
+        locale: The course's locale, which decides whether 25.000 is 25 or 25 thousand. A step that holds only
+            with the other meaning is `UNCHECKED`. Without a locale, either meaning is accepted.
     """
     text = text.replace("\N{ARABIC DECIMAL SEPARATOR}", locale.decimal)
     steps = _check_steps(text, allows_algebra, locale)

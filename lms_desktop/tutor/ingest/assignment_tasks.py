@@ -52,7 +52,7 @@ class _Page(NamedTuple):
 
 
 _Position = tuple[int, int]
-"""(page index, character offset)."""
+"""A position in an assignment's text: (page index, character offset)."""
 
 
 def parse_tasks(passages: Iterable[Passage]) -> tuple[Task, ...]:
@@ -86,7 +86,7 @@ def parse_tasks(passages: Iterable[Passage]) -> tuple[Task, ...]:
 
 
 def _is_heading(page: _Page, word: str, start: int, mark: str) -> bool:
-    """Distinguish a heading from a mention such as "for tasks 1 to 3"."""
+    """Return whether a number is a task's heading, as opposed to a mention such as "for tasks 1 to 3"."""
     starts_sentence = (
         start in page.starts or _BEFORE_HEADING.search(page.text[max(0, start - 4) : start]) is not None
     )
@@ -94,7 +94,10 @@ def _is_heading(page: _Page, word: str, start: int, mark: str) -> bool:
 
 
 def _extent(positions: Sequence[_Position]) -> tuple[int, int]:
-    """Return the (pages, characters) that a sequence spans. Tasks span more than any list inside them."""
+    """Return the distance, as (pages, characters), from the first of some numbered headings to the last.
+
+    The longest sequence is taken to be the tasks, because they span more text than any list inside one task.
+    """
     return (positions[-1][0] - positions[0][0], positions[-1][1] - positions[0][1]) if positions else (-1, 0)
 
 

@@ -137,9 +137,10 @@ def _split_long_span(text: str, start: int, end: int) -> Iterator[Span]:
 # --- passages ---
 
 TARGET_PASSAGE_CHARS: Final = 900
-"""About 150 words. The encoder sees only the first 90, but each sentence is also embedded separately.
+"""The preferred length of a passage: about 150 words.
 
-Shorter passages reduce recall because they contain fewer query terms.
+The encoder sees only the first 90 words, but each sentence is also embedded separately. Shorter passages
+reduce recall because they contain fewer query terms.
 """
 MAX_PASSAGE_CHARS: Final = 1_200
 
@@ -213,7 +214,10 @@ class Passage:
         return "\n".join(filter(None, map(normalize_whitespace, (self.layout or self.text).split("\n"))))
 
     def is_code(self, start: int, end: int, *, only_output: bool = False) -> bool:
-        """Return whether all of `text[start:end]` is in a code block, or is what a program printed."""
+        """Return whether all of `text[start:end]` is in a code block.
+
+        With `only_output`, it must all be output that a program printed.
+        """
         mark = CODE_MARK + OUTPUT_MARK * only_output
         if mark not in self.layout:
             return False
@@ -225,7 +229,7 @@ class Passage:
         return to_markdown(excerpt(self.layout or self.text, self.text, start, end))
 
     def quote(self, start: int, end: int, score: int = 0) -> QuotedPassage:
-        """Cite `text[start:end]`. `score` is in thousandths."""
+        """Return `text[start:end]` as a quote with its source. `score` is its relevance in thousandths."""
         sentence = sum(first <= start for first, _ in self.sentences[1:])
         start_ms = self.times_ms[sentence] if self.times_ms else None
         return QuotedPassage(self.document, self.page, self.markdown(start, end), score, self.file, start_ms)
@@ -292,7 +296,10 @@ def _chunk_transcript(document: int, transcript: str) -> Iterator[Passage]:
 
 
 def _join_hyphenated(pages: Mapping[int, str]) -> dict[int, str]:
-    """Rejoin words that are split across lines. The document's other words show which are compounds."""
+    """Rejoin the words that are hyphenated across lines.
+
+    The hyphen is kept if the word seems to be a compound, judging by the other words in the document.
+    """
     unbroken = _HYPHENATED.sub(" ", "\n".join(pages.values())).lower()
     words = {match[0] for match in re.finditer(r"\w+", unbroken)}
     prefixes = set(re.findall(r"\b(\w+)-\w", unbroken))

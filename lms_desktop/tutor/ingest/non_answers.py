@@ -68,7 +68,7 @@ def is_list_item(sentence: str) -> bool:
 
 
 def asks_for_overview(question: str) -> bool:
-    """Return whether a student asks for objectives or contents, which then are the answer."""
+    """Return whether a question asks for objectives or contents, which are normally not quoted."""
     return bool(_ASKS_FOR_OVERVIEW.search(question))
 
 
@@ -87,7 +87,7 @@ def mark_non_answers(passages: Iterable[Passage]) -> Iterator[Passage]:
 
 
 def _find_non_answers(file: Sequence[Passage]) -> set[int]:
-    """Return indices into all the sentences of a file."""
+    """Return the indices of the sentences that explain nothing, counted through all of a file's passages."""
     sentences = [sentence for passage in file for sentence in passage.sentences_with_lines()]
     spans = [(passage, *span) for passage in file for span in passage.sentences]
     pages = [passage.page for passage, _start, _end in spans]
@@ -107,7 +107,10 @@ def _find_non_answers(file: Sequence[Passage]) -> set[int]:
 
 
 def _spread_to_imperatives(sentences: Sequence[str], marked: set[int]) -> None:
-    """Mark each run of imperatives that adjoins a marked sentence other than a question."""
+    """Add imperatives such as "Calculate…" to the `marked` non-answers, where they adjoin one.
+
+    A neighbouring question is not enough, because the imperative may be the first step of its answer.
+    """
     indices = range(len(sentences))
     for index in (*indices, *reversed(indices)):
         beside = {index - 1, index + 1} & marked
@@ -116,7 +119,7 @@ def _spread_to_imperatives(sentences: Sequence[str], marked: set[int]) -> None:
 
 
 def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[int]:
-    """Yield each heading of objectives or contents, and the list that follows it on its page."""
+    """Yield the sentence indices of each "Objectives" or "Contents" heading and of the list below it."""
     page = None
     has_markers = False
     for index, sentence in enumerate(sentences):
@@ -135,7 +138,7 @@ def _find_overviews(sentences: Sequence[str], pages: Sequence[int]) -> Iterator[
 def _find_options(
     sentences: Sequence[str], pages: Sequence[int], continues_line: Sequence[bool]
 ) -> Iterator[int]:
-    """Yield each list of options a, b, c that follows a question, from that question on."""
+    """Yield the sentence indices of each multiple-choice question, from the question to its last option."""
     question = None
     index = 0
     while index < len(sentences):
@@ -183,7 +186,11 @@ def _letter_markers(sentence: str) -> list[str]:
 
 
 def _find_bare_headings(sentences: Sequence[str], pages: Sequence[int], marked: Set[int]) -> Iterator[int]:
-    """Yield the headings that have only non-answers under them. A single question may introduce an answer."""
+    """Yield the indices of headings that are followed only by `marked` sentences, which explain nothing.
+
+    A heading is not yielded if it is followed by one marked sentence, such as a question, and then an
+    explanation.
+    """
     for index, sentence in enumerate(sentences[:-1]):
         is_page_start = index == 0 or pages[index - 1] != pages[index]
         starts_section = is_page_start or index - 1 in marked or sentences[index - 1].endswith(".")
@@ -195,7 +202,10 @@ def _find_bare_headings(sentences: Sequence[str], pages: Sequence[int], marked: 
 
 
 def _find_exercises(sentences: Sequence[str]) -> Iterator[int]:
-    """Yield questions and their numbered options and, under a heading, the statements that set them up."""
+    """Yield the sentence indices of questions and their options.
+
+    Under a heading such as "Exercises", the statements that set up each question are included too.
+    """
     is_in_exercises = is_multiple_choice = False
     last = -2  # the latest sentence that was yielded
     for index, sentence in enumerate(sentences):

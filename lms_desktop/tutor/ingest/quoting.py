@@ -146,7 +146,10 @@ def _ends_block(line: str, following: str, width: int) -> bool:
 
 
 def _ends_point(line: str, following: str, width: int) -> bool:
-    """Slides may have neither bullets nor full stops. A point ends where the next word would have fitted."""
+    """Return whether `line` ends a point on a slide, which may have neither bullets nor full stops.
+
+    If the next word would have fitted on the line, the line break was deliberate.
+    """
     word = following.split(maxsplit=1)[0]
     is_complete = len(line) > 3 and (line[-1].isalnum() or line[-1] in ":)?")
     return is_complete and len(f"{line} {word}") < width * (1 if word.istitle() else _FULL_LINE)

@@ -47,19 +47,25 @@ _TOP_K: Final = 5
 _MIN_CONFIDENCE: Final = 0.5  # probability at which a prediction is accepted
 _RECORD_INTENT_MASK: Final = np.array([intent.value in RECORD_LOOKUP_REASONS for intent in INTENTS])
 _RECORD_THRESHOLDS: Final = 0.75, 0.85
-"""Total probability of record intents needed to answer from records: (if off topic, if on topic)."""
+"""The probability needed to treat a message as a lookup of school records, such as a due date or grade.
+
+The first value applies if the message does not match the course's materials, and the second if it does.
+"""
 _DISTRESS_THRESHOLD: Final = 0.2
 _MAX_FOLLOW_UP_WORDS: Final = 8  # longer questions are self-contained unless they refer back
 _MIN_INTENT_WORDS: Final = 4  # shorter questions ("but why") take their intent from the context
 _REQUEST_INTENTS: Final = [INTENTS.index(label) for label in (Intent.REPHRASE, Intent.HOMEWORK, Intent.LATE)]
-"""Intents that even a short question keeps: "another hint"."""
+"""The intents that a short message, such as "another hint", keeps instead of taking the previous one's."""
 _LATE_THRESHOLD: Final = 0.6  # "until friday?" also matches the syllabus, but is a request for more time
 _OWN_TOPIC_SIMILARITY: Final = 0.58  # "an example of a for loop" does not continue the previous topic
 _OWN_TOPIC_LEXICAL_SCORE: Final = 0.25
 _TOPICLESS_REPHRASE_PROB: Final = 0.25
 _CLEAR_HOMEWORK_PROB: Final = 0.75
 _UNCLEAR_HOMEWORK_LOGITS: Final = -1.0, 1.5
-"""The relevance that a less clear request for a solution needs: (normally, if it also resembles chat)."""
+"""The relevance logit needed to give a hint for a message that only probably asks for a solution.
+
+The second, stricter value applies if the message also resembles chat.
+"""
 _RESEMBLES_CHAT_PROB: Final = 0.2
 _CONTEXT_WEIGHT: Final = 0.6  # interpolates a follow-up's embedding towards that of both questions
 _OPERATORS: Final = frozenset("%*/+=<>^&|#")  # the topic of "what does % do"
@@ -87,7 +93,10 @@ class Features(NamedTuple):
 _RELEVANCE_WEIGHTS: Final = Features(8.07, 11.47, 0.28, 11.99, 2.40, 1.95, -0.80, -6.84)
 _FOLLOW_UP_WEIGHTS: Final = Features(-7.11, 0.00, 0.00, 0.00, -1.27, 0.00, -3.52, 8.79)
 _COVERAGE_WEIGHTS: Final = Features(8.25, 9.97, 0.09, 14.45, 2.57, 0.43, 0.22, -7.79)
-"""Whether the materials cover an on-topic question. Its negatives include absent topics in nine languages."""
+"""The weights of the regression that predicts whether the materials cover an on-topic question.
+
+Its negative examples include questions in nine languages on topics that the materials lack.
+"""
 
 ANSWER_THRESHOLD: Final = 0.35  # log odds, before per-course calibration
 DECLINE_THRESHOLD: Final = -2.6  # questions between the two thresholds are borderline
@@ -197,7 +206,11 @@ class RelevanceClassifier:
     """Classifies questions against one snapshot of a course. Immutable and thread-safe."""
 
     def __init__(self, course: CourseIndex, background: BackgroundSet) -> None:
-        """Raise the threshold if the background set scores unusually high against this course."""
+        """Calibrate the relevance threshold for a course.
+
+        The threshold is raised if the known off-topic questions in `background` score unusually high against
+        the course.
+        """
         self.encoder = background.encoder
         self._intents = background.intents
         self._course = course
@@ -260,7 +273,11 @@ class RelevanceClassifier:
         )
 
     def decide(self, request: AuthorisedQuestion, analysis: QuestionAnalysis) -> Classification:
-        """Apply the thresholds and the closed-document rule to an analysed question."""
+        """Decide whether to answer an analysed question, ask for clarification or decline.
+
+        A question whose nearest sentence is in a document that is closed to the tutor (`request.closed`) is
+        declined, unless it is a lookup of school records.
+        """
         logit = log_odds(analysis.features)
         threshold = ANSWER_THRESHOLD + self._threshold_offset
         verdict, reason = self._verdict(request, analysis, logit, threshold)
@@ -296,7 +313,10 @@ class RelevanceClassifier:
         return _verdict_by_topic(request, analysis, logit, threshold)
 
     def _asks_to_rephrase(self, text: str, analysis: QuestionAnalysis) -> bool:
-        """Tell "simpler please" from "an example of simple interest", which names a topic of its own."""
+        """Return whether a message asks to explain the previous answer again, as "simpler please" does.
+
+        "An example of simple interest" does not, because it names a topic of its own.
+        """
         words = content_words(text, detect_language(text))
         topic_words = [word for word in words if word not in _rephrase_words()]
         if not topic_words:
@@ -329,7 +349,11 @@ def _verdict_by_topic(
 
 
 def _is_call_for_help(analysis: QuestionAnalysis) -> bool:
-    """Harmless questions about pain are split between two intents, so distress must outweigh their sum."""
+    """Return whether a message most likely expresses real distress.
+
+    A harmless question about pain divides its probability between `SUBJECT` and `EXAGGERATION`, so distress
+    must exceed their sum.
+    """
     probability = dict(zip(INTENTS, analysis.intent_probs.tolist(), strict=True))
     harmless = probability[Intent.SUBJECT] + probability[Intent.EXAGGERATION]
     return analysis.top_intent is Intent.DISTRESS and probability[Intent.DISTRESS] > harmless
@@ -349,7 +373,11 @@ def _rephrase_words() -> frozenset[str]:
 
 
 def _is_course_homework(request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float) -> bool:
-    """Tell "do it for me" from "help me write my CV", given that homework is the likeliest intent."""
+    """Return whether a request to do the student's work concerns this course.
+
+    "Do it for me" on an assignment does, and "help me write my CV" does not. Call it only if
+    `Intent.HOMEWORK` is the likeliest intent.
+    """
     confidence = analysis.intent_probs.max()
     if confidence >= _CLEAR_HOMEWORK_PROB:
         return bool(request.assignment) or logit >= DECLINE_THRESHOLD
@@ -383,9 +411,10 @@ def analyze_questions(questions: QuestionBatch) -> list[QuestionAnalysis]:
 
 
 def query_variants(text: str, history: Sequence[tuple[str, str]]) -> tuple[str, ...]:
-    """Return the texts to embed: the question and, if it may be a follow-up, the same after its context.
+    """Return the texts to embed: the question alone and, if it may be a follow-up, with its context.
 
-    The context is the previous question and, if that refers back too, the last one that does not.
+    The context comes first, and is the previous question. If that one also refers back ("why is that?"), the
+    latest self-contained question is included too.
     """
     question = text[:MAX_QUESTION_CHARS]
     if not history or not (len(question.split()) <= _MAX_FOLLOW_UP_WORDS or refers_back(question)):

@@ -22,7 +22,10 @@ _MAX_SEARCH_TERMS: Final = 3  # the same in content words, as other languages ne
 def is_answered_by_materials(
     request: AuthorisedQuestion, decision: RelevanceChecked, evidence: Evidence, calibration: Calibration
 ) -> bool:
-    """Tell "what is negative feedback" from the lookup of school records that the classifier took it for."""
+    """Return whether the materials answer a question that was classified as a lookup of school records.
+
+    For example, "what is negative feedback" may be about biology, and not about a teacher's feedback.
+    """
     if evidence.logit is None:
         return False
     if request.assignment and decision.reason in (RelevanceReason.DUE, RelevanceReason.LATE):
@@ -35,7 +38,11 @@ def is_answered_by_materials(
 def check_coverage(
     question: str, decision: RelevanceChecked, evidence: Evidence, calibration: Calibration
 ) -> RelevanceChecked:
-    """Revise the decision on a question that is, or may be, about the course."""
+    """Revise the relevance classifier's decision with the reranker's score for the retrieved passages.
+
+    A high score or a literal match means that the question is answered. A low score for a short question
+    means that the student is asked to clarify.
+    """
     if evidence.logit is None or decision.reason == RelevanceReason.FOLLOW_UP:
         return decision
     if evidence.logit > calibration.answers:

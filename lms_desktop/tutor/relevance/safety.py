@@ -50,7 +50,7 @@ class SafetyClassifier:
     """Detects messages from students at risk. Immutable and thread-safe."""
 
     def __init__(self, encoder: Encoder) -> None:
-        """Raises FileNotFoundError if the installation lacks the weights."""
+        """Load the classifier's weights. Raises `FileNotFoundError` if the installation lacks them."""
         self._encoder = encoder
         tensors = load_file(resource("tutor", WEIGHTS_FILE))
         self._support: FloatArray = tensors["support"].astype(np.float32)

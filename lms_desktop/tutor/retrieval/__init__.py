@@ -1,1 +1,9 @@
-"""Hybrid passage retrieval: sentence embeddings, BM25 and the index that stores them."""
+"""Finds the passages of a course that answer a question, and chooses the sentences to quote.
+
+Start with `evidence.find_evidence`. It calls `search.retrieve`, which combines sentence embeddings
+(`encoder`) with lexical search (`bm25`), and then reorders the hits with a cross-encoder (`reranker`).
+`search.select_quotes` cuts the quotes from the best hits.
+
+`index.IndexStore` keeps passages and embeddings in SQLite, and `index.CourseIndex` is the in-memory snapshot
+of one course that is searched. `bert` and `tokenizer` load and run the models.
+"""

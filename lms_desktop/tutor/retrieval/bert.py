@@ -161,7 +161,7 @@ def _import_onnxruntime() -> ModuleType:
 
 
 def create_session(graph: Path, initializers: Mapping[str, NDArray[Any]]) -> Any:
-    """Return a single-threaded `InferenceSession` of a graph, with a copy of the weights that it lacks."""
+    """Return a single-threaded ONNX Runtime session for a graph whose weights are in `initializers`."""
     runtime = _import_onnxruntime()
     options = runtime.SessionOptions()
     options.intra_op_num_threads = 1

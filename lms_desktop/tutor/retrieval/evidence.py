@@ -38,7 +38,7 @@ class Evidence(NamedTuple):
 
     @property
     def quotes(self) -> tuple[QuotedPassage, ...]:
-        """The answer, followed by further sources."""
+        """The quotes to show: the best answer first, then further sources."""
         return select_quotes(self.hits)
 
 
@@ -74,7 +74,10 @@ def find_evidence(
 
 
 def _respell(query: str, texts: Sequence[str]) -> str:
-    """Give the query's words their accents from the texts. To the reranker, "raiz" is not "raíz"."""
+    """Restore the accents that a student left out of a query, using the spellings in `texts`.
+
+    The reranker treats "raiz" and "raíz" as different words.
+    """
     words = re.findall(LETTERS, " ".join(texts).lower())
     spellings = {fold_text(word): word for word in words}
 
@@ -112,6 +115,10 @@ def _can_read(reranker: Reranker, query: str, texts: Sequence[str]) -> bool:
 
 
 def _is_english(text: str) -> bool:
-    """Bare keywords have no stop words to judge by, so with accents they count as another language."""
+    """Return whether a text is in English.
+
+    Language detection relies on stop words. A text that has none counts as another language if it has
+    accents.
+    """
     has_accents = any(letter.isalpha() and not letter.isascii() for letter in text)
     return detect_language(text) == "en" and not (has_accents and content_words(text) == text.lower().split())

@@ -145,7 +145,7 @@ class CourseIndex:
 
     @cached_property
     def can_answer(self) -> NDArray[np.bool_]:
-        """Whether each sentence is outside its passage's `non_answers`, shape (sentences,)."""
+        """For each sentence, whether it can be an answer, unlike a review question. Shape (sentences,)."""
         flags = (
             index not in passage.non_answers
             for passage in self.passages
@@ -295,7 +295,10 @@ class IndexStore:
             yield progress()
 
     def _index_content(self, course: int, content: _Content) -> Iterator[bool]:
-        """Index one content, resuming any earlier attempt. Each step yields whether OCR is running."""
+        """Index a document's body, or one file's text or OCR output, resuming any earlier attempt.
+
+        This yields after each small step. The value is whether OCR is running.
+        """
         with self._transaction() as db:
             content_id, content.is_complete, note = db.execute(
                 "SELECT content, complete, note FROM contents WHERE key = ?", (content.key,)

@@ -40,8 +40,8 @@ class Hit:
     """A retrieved passage.
 
     Attributes:
-        score: The cosine between the query and the passage's most similar explanation.
-        sentence_scores: Each sentence's cosine with the query, to which reranking adds.
+        score: The highest cosine between the query and a sentence of the passage, ignoring its `non_answers`.
+        sentence_scores: Each sentence's cosine with the query. Reranking adds the reranker's scaled score.
     """
 
     passage: Passage
@@ -56,7 +56,9 @@ def retrieve(
     limit: int,
     closed: Collection[int] = (),
 ) -> list[Hit]:
-    """Return the passages that best match a query, best first. Those with only non-answers come last.
+    """Return the passages that best match a query, best first.
+
+    Passages that explain nothing, such as lists of review questions, come last.
 
     Args:
         course: The index to search.
@@ -126,7 +128,10 @@ def source_sentence_vectors(course: CourseIndex, sources: Sequence[QuotedPassage
 
 
 def quotable_sentences(passage: Passage) -> list[int]:
-    """Return the indices of a passage's explanations, and of any single question that introduces one."""
+    """Return the indices of the sentences of a passage that may be quoted.
+
+    These are the sentences outside `non_answers`, and any lone question that introduces one of them.
+    """
     skipped = passage.non_answers
     count = len(passage.sentences)
     return [

@@ -1,4 +1,4 @@
-"""The analysis of a question's wording. The parts that the app also needs are in `formats.words`."""
+"""Detects questions that refer back to an earlier one. General word handling is in `text.words`."""
 
 import re
 from typing import Final
@@ -16,7 +16,10 @@ _MAX_WORDS_BEFORE_ANAPHOR: Final = 3  # content words; after more, it refers to 
 
 
 def refers_back(question: str) -> bool:
-    """Return whether a pronoun comes before a question has named a topic: "how could we show that"."""
+    """Return whether a question seems to refer to an earlier turn, as "how could we show that" does.
+
+    That is so if a pronoun comes before the question has named a topic of its own.
+    """
     pronoun = _ANAPHOR.search(question)
     before = content_words(question[: pronoun.start()], detect_language(question)) if pronoun else None
     return before is not None and len(before) <= _MAX_WORDS_BEFORE_ANAPHOR

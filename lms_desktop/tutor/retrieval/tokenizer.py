@@ -35,11 +35,11 @@ class XlmrTokenizer:
         return [_BOS_ID, *first_ids, _EOS_ID, _EOS_ID, *second_ids, _EOS_ID]
 
     def _token_ids(self, text: str) -> list[int]:
-        """XLM-R offsets SentencePiece IDs by 1 and has its own IDs for the special tokens."""
+        """Return a text's XLM-R token IDs. These are SentencePiece's IDs plus 1, except the unknown token."""
         return [piece + 1 if piece else _UNK_ID for piece in self._vocabulary.encode(text)]
 
 
 @lru_cache(maxsize=1)
 def _load_vocabulary(content: bytes) -> SentencePieceProcessor:
-    """Each model's folder has a copy of the same file, which is loaded only once."""
+    """Load a SentencePiece vocabulary. The cache lets the encoder and the reranker share one copy."""
     return SentencePieceProcessor(model_proto=content)

@@ -28,7 +28,7 @@ TOPIC_SIMILARITY: Final = 0.4  # the cosine at which a review question is about 
 
 
 class StudyAnswer(NamedTuple):
-    """The response to a study request. `RelevanceReason` says what the sources are.
+    """The response to a study request. `reason` says what the `sources` are, such as a summary's points.
 
     Attributes:
         topic: For practice, the words that name what to practise, or "" for the whole course.
@@ -40,7 +40,10 @@ class StudyAnswer(NamedTuple):
 
     @property
     def decision(self) -> RelevanceChecked:
-        """The verdict. Practice needs no sources, because the app adds the practice quizzes."""
+        """The relevance decision to report: answered if there are sources, and otherwise declined.
+
+        A request for practice is always answered, because the app adds the course's practice quizzes.
+        """
         if self.sources or self.reason is RelevanceReason.PRACTICE:
             return RelevanceChecked(AnswerStatus.ANSWERED, 1000, 0, self.reason, None)
         return RelevanceChecked(AnswerStatus.DECLINED, 0, 0, self.reason, None)
@@ -48,11 +51,12 @@ class StudyAnswer(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class StudyHelp:
-    """Study help for one request.
+    """Answers one request for a summary, review questions or an explanation from a course's materials.
 
     Attributes:
         parts: The materials that may be quoted.
-        search: Returns the quotes from those that answer a question, best first; none if it is not covered.
+        search: Returns the quotes from `parts` that answer a question, best first, or none if they do not
+            cover it.
         review_passages: Caches each review question's passage, because a class practises the same ones.
     """
 
@@ -134,7 +138,11 @@ class StudyHelp:
                 return None
 
     def _names_part(self, target: str) -> bool:
-        """Tell "what is week 3 about" from "what is osmosis" and "what does week 3 say about osmosis"."""
+        """Return whether `target` names a part of the course, as opposed to a topic.
+
+        It does in "what is week 3 about", but not in "what is osmosis" or "what does week 3 say about
+        osmosis".
+        """
         wanted = parse_reference(target)
         if not wanted.labels - {"course", "part", "unit"} and not any(label for label, _ in wanted.numbers):
             return False
@@ -143,7 +151,11 @@ class StudyHelp:
         return self._is_title(wanted)
 
     def _continue(self, earlier: TypedRequest, target: str) -> StudyAnswer | None:
-        """Repeat a request for "and week 4?", or complete it with a reply to "Which one do you mean?"."""
+        """Answer a follow-up to the `earlier` study request, or return None if the message is not one.
+
+        A follow-up either names another part ("and week 4?") or replies to the tutor's "Which one do you
+        mean?".
+        """
         if not (earlier.is_explicit or self._names_part(earlier.target)):
             return None
         wanted = parse_reference(target)
@@ -178,7 +190,7 @@ class StudyHelp:
         return StudyAnswer(RelevanceReason.SUMMARY, points) if points else None
 
     def _offer(self, wanted: Reference, matches: Sequence[Part]) -> StudyAnswer:
-        """Summarise the matches, or ask which one is meant."""
+        """Summarise the matching documents or, if the request is ambiguous, ask the student to choose."""
         matches = self._on_pages(matches, wanted)
         if not is_ambiguous(wanted, matches):
             return self._summarise_parts(matches)
@@ -213,7 +225,11 @@ class StudyHelp:
         return StudyAnswer(RelevanceReason.PRACTICE, sources, topic_name)
 
     def _review_sources(self, named: Sequence[Part], target: str, offset: int) -> tuple[QuotedPassage, ...]:
-        """Return questions on some parts, or else on a topic. Each is followed by its passage."""
+        """Return review questions on the `named` parts of the course, or else on the topic `target`.
+
+        The result alternates between a question and the passage that answers it. The first `offset` questions
+        are skipped.
+        """
         questions = find_review_questions(self.index, (row for part in named for row in part.rows))
         if not questions and (named or (target and self.search(target))):
             # The questions on a lecture or a topic are often in a textbook or on a revision sheet.
@@ -236,7 +252,10 @@ class StudyHelp:
         return tuple(sources)
 
     def _find_passage(self, question: ReviewQuestion) -> QuotedPassage:
-        """Return the passage that best answers a question, or else its own page without a quote."""
+        """Return the passage that best answers a review question.
+
+        If there is none, return a reference to the question's own page, with an empty quote.
+        """
         stem = question.stem
         asked = question.quote
         if stem not in self.review_passages:

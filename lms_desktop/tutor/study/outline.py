@@ -58,7 +58,7 @@ def build_outline(documents: Sequence[Document], passages: Sequence[Passage]) ->
 
 
 def match_parts(wanted: Reference, parts: Sequence[Part], passages: Sequence[Passage]) -> list[Part]:
-    """Return the parts that best fit a name. `wanted.pages` is not applied."""
+    """Return the files and pages whose names best fit a reference. Its page numbers are ignored."""
     matches = _match_numbers(wanted, parts, passages)
     named = [part for part in matches if wanted.words <= part.name.words]
     matches = named or (matches if wanted.is_numbered else [])
@@ -71,7 +71,10 @@ def match_parts(wanted: Reference, parts: Sequence[Part], passages: Sequence[Pas
 
 
 def is_ambiguous(wanted: Reference, matches: Sequence[Part]) -> bool:
-    """Return whether the student has to choose. The documents of one week or chapter belong together."""
+    """Return whether the student must be asked which of the matching documents they mean.
+
+    Several documents of one week, chapter or section are not ambiguous: they are summarised together.
+    """
     if wanted.pages:
         return len(matches) > 1
     if wanted.numbers or (not wanted.words and "course" in wanted.labels):
@@ -81,7 +84,11 @@ def is_ambiguous(wanted: Reference, matches: Sequence[Part]) -> bool:
 
 
 def _match_numbers(wanted: Reference, parts: Sequence[Part], passages: Sequence[Passage]) -> list[Part]:
-    """Try the names, then the headings inside a book, then labels that the course uses instead."""
+    """Return the parts that have the numbers in a reference such as "chapter 3".
+
+    Their names are tried first, and then the numbered headings inside them. If no name in the course uses the
+    student's label, any label matches, so "week 3" can find "Unit 3".
+    """
     if matches := [part for part in parts if part.name.has_numbers_of(wanted)]:
         return matches
     labels = {label for label, _ in wanted.numbers}

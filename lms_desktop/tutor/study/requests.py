@@ -82,12 +82,19 @@ class TypedRequest(NamedTuple):
 
 
 def asks_about_term(message: str) -> bool:
-    """Return whether a term only resembles a place in the course, such as CH4, p53 or "the session layer"."""
+    """Return whether a message asks about a term that only looks like a reference to part of the course.
+
+    For example, CH4 is not chapter 4, p53 is not page 53, and "the session layer" is not a lesson.
+    """
     return bool(_TERM_QUESTION.search(fold(message)))
 
 
 def asks_for_gist(message: str) -> bool:
-    """Return whether a bare title is enough: "sum up enzymes" is a request, unlike "what are enzymes"."""
+    """Return whether a message asks for main points, as "sum up enzymes" does.
+
+    A document's title in such a message asks for its summary. In "what are enzymes", the same word is only a
+    topic.
+    """
     return bool(_GIST.search(fold(message)))
 
 

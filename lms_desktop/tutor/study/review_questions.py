@@ -51,7 +51,7 @@ class ReviewQuestion(NamedTuple):
     Attributes:
         quote: The `stem` with any options.
         vector: The embedding of the stem's last sentence, shape (384,).
-        answer: The author's own, if a list of answers follows the questions.
+        answer: The author's answer, if a list of answers follows the questions.
     """
 
     stem: str
@@ -81,7 +81,7 @@ def find_review_questions(index: CourseIndex, rows: Iterable[int]) -> list[Revie
 
 
 def _continued_options(last: Passage, following: Sequence[Passage]) -> list[Passage]:
-    """Return the options at the top of the next page, without its running header."""
+    """Return the multiple-choice options that continue at the top of the page after `last`, if any."""
     for passage in following:
         options = _LEADING_OPTIONS.match(mark_breaks(passage.layout))
         if options and _PAGE_OF(passage) == (last.document, last.file, last.page + 1):
@@ -90,7 +90,7 @@ def _continued_options(last: Passage, following: Sequence[Passage]) -> list[Pass
 
 
 def _join(passages: Sequence[Passage]) -> Passage:
-    """Undo the chunking of a page, which can separate a question from its options."""
+    """Merge a page's passages into one, because chunking can separate a question from its options."""
     page = passages[0]
     width = max(len(line) for passage in passages for line in passage.layout.split("\n"))
     for passage in passages[1:]:
@@ -125,7 +125,7 @@ def _listed_answer(passages: Sequence[Passage], after: int, number: str | None) 
 
 
 def _question_spans(page: Passage) -> Iterator[tuple[re.Match[str], int]]:
-    """Yield each question's `_BLOCK` and the end of its options.
+    """Yield each review question on a page, as its `_BLOCK` match and the offset at which its options end.
 
     A question is rhetorical unless it has options, follows a heading such as "Review questions", or
     is in a list.

@@ -67,12 +67,18 @@ def key_points(index: CourseIndex, rows: Sequence[int], count: int) -> tuple[Quo
 
 
 def _explanations(index: CourseIndex, rows: Sequence[int]) -> list[int]:
-    """Return the rows of `index.sentence_vectors`, without review questions, objectives and contents."""
+    """Return the course-wide indices of the sentences in passages `rows` that explain something.
+
+    Review questions, objectives and tables of contents are left out.
+    """
     return [*map(int, np.flatnonzero(np.isin(index.sentence_rows, rows) & index.can_answer))]
 
 
 def _statements(index: CourseIndex, rows: Sequence[int]) -> set[int]:
-    """Return the rows of `index.sentence_vectors`, without bare numbers and the labels of diagrams."""
+    """Return the course-wide indices of the sentences in passages `rows` that are prose.
+
+    Bare numbers and the labels of diagrams are left out.
+    """
     return {
         sentence
         for row in rows
