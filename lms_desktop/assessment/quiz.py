@@ -182,7 +182,8 @@ class QuizKey(Record):
         added = [by_source[source] for source in sorted(by_source.keys() - set(earlier.sources))]
         arranged: dict[int, QuizItem] = {}  # by index in `self`, in the order of `earlier`
         for source, old in zip(earlier.sources, earlier.items, strict=False):
-            for index in [by_source[source]] if source in by_source else added:  # a correction is added
+            # A corrected question has a new ID in the bank, so look for it among the added ones.
+            for index in [by_source[source]] if source in by_source else added:
                 if index not in arranged and (item := _asked_like(self.items[index], old, is_shuffled)):
                     arranged[index] = item
                     break
@@ -281,7 +282,7 @@ def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
             slots.append(QuizSlot(tuple(sorted(pool.difference(fixed))), entry.count, entry.points))
     for entry, slot in zip(plan.entries, slots, strict=True):
         pool = set(slot.pool)
-        needed = slot.count + sum(  # the most that the slots served before it can take from its pool
+        needed = slot.count + sum(  # Add the most that earlier draws can take from this pool.
             min(other.count, len(pool.intersection(other.pool)))
             for other in slots
             if other is not slot and len(other.pool) <= len(pool)

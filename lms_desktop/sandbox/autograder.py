@@ -410,7 +410,8 @@ class Autograder:
             self.peak_fuel = max(self.peak_fuel, run.fuel_used)
             weights = weights or _weigh(discovered, _collected(run), case.name)
             results |= {result.name: result for result in _reported(case, run, weights)}
-            # A test that ends the run is blamed only if it had the limits to itself. Otherwise it runs again.
+            # The tests in a file share one run's limits. A test that ends the run is blamed only if it was
+            # the only one that started. Otherwise it is tried again in a new run.
             if (only_test := run.text("started")) in weights:
                 results.setdefault(only_test, CaseResult(case, only_test, *_explain(run)))
             if len(results) in (len(finished), len(weights)):

@@ -21,7 +21,8 @@ MAX_REPHRASINGS: Final = 4
 It is less than `MAX_HISTORY_TURNS`, so that the original question is still in the history of the last
 request.
 """
-_SIMILARITY_RATIO: Final = 0.75  # of the best sentence's cosine; anything lower is about something else
+# An alternative needs this share of the best sentence's cosine. Anything lower is about something else.
+_SIMILARITY_RATIO: Final = 0.75
 _SHORTER_RATIO: Final = 0.6  # of the answer's length; a longer key sentence would only repeat it
 
 

@@ -74,7 +74,8 @@ class ShortAnswer(ItemBody, tag="short_answer"):
         if not typed.strip():
             return Evaluation(Fraction(0))
         answer = self._first_match(typed, str)
-        if answer is None or len(self.literals(answer.text)) > 1:  # An author may list both H2O and H₂O.
+        # An exact match wins, because an author may give H2O and H₂O different credit.
+        if answer is None or len(self.literals(answer.text)) > 1:
             answer = self._first_match(typed, *self._spellings(keyboard_spelling))
             for spell in (loose_spelling, ungrouped_spelling, lookalike_spelling):
                 similar = self._first_match(typed, *self._spellings(spell))

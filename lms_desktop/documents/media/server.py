@@ -106,7 +106,8 @@ class MediaDecoder:
         elif controls.subtitles is not None:
             self._cues = None
             self._player.setActiveSubtitleTrack(controls.subtitles)
-            self._player.setPosition(self._player.position())  # or Qt skips what it had read ahead
+            # Seek, or Qt skips the subtitles in the part that it has already buffered.
+            self._player.setPosition(self._player.position())
         if controls.position_ms is not None:
             if not self._player.isPlaying():
                 self._player.pause()  # a player that has stopped at the end shows no picture

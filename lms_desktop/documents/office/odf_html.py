@@ -70,7 +70,7 @@ def odf_to_html(data: bytes, *, has_picture: bool = False) -> OdfHtml:
         package = OfficePackage(data)
         return _HtmlWriter(package, archive).write() if _needs_package(package.main) else OdfHtml()
     except Exception:  # a damaged package can make a parser raise anything
-        if has_picture:  # of another program's object, which is no package
+        if has_picture:  # The data may be another program's object, not a package.
             return OdfHtml()
         note = _(
             "Formulas, pictures and text boxes may be missing. Paste a smaller part, or upload the file."
@@ -108,7 +108,7 @@ class _HtmlWriter:
         self._archive = archive
         self._bytes_left = MAX_EMBEDDED_BYTES
         self._list_styles = {attribute(style, "name"): style for style in package.find_all("list-style")}
-        self._numbers: dict[str, dict[int, int]] = {}  # the last item's, by list style and level
+        self._numbers: dict[str, dict[int, int]] = {}  # the latest item number, by list style and level
         self._floating: list[str] = []  # what follows the current paragraph
         self._footnotes: list[str] = []
         self._notes = [_("Hidden text was left out.")] if package.hidden else []

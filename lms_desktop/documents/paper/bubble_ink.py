@@ -190,7 +190,8 @@ def _measure(patches: np.ndarray) -> BubbleInk:
     strokes = remove_specks(patches)
     outside = _sector_peaks(strokes, 1.45, 1.75) > stroke
     far = _sector_peaks(strokes, 1.6, 1.8) > stroke
-    # At least a third of the rings are taken to be untouched. If not, all look fainter than they are.
+    # The 30th percentile stands for an unmarked ring. If nearly every bubble is marked, that baseline is too
+    # dark, and marks look fainter than they are.
     ring = _sector_peaks(patches, 0.8, 1.2)
     plain_ring = np.percentile(np.median(ring, axis=1), 30)
     on_ring = ring > np.maximum(max(0.4 * plain_ring, 0.04), 3 * noise)[:, None]

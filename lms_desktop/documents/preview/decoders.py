@@ -51,7 +51,7 @@ from lms_desktop.text.csv_table import csv_reader
 
 MAX_INPUT_BYTES: Final = 30_000_000
 MAX_TEXT_CHARS: Final = 2_000_000  # more would freeze the UI
-MAX_LINE_CHARS: Final = 50_000  # likewise
+MAX_LINE_CHARS: Final = 50_000  # a longer line would freeze the UI too
 MAX_LINES: Final = 200_000  # each line costs 0.5 kB in Qt, even if it is empty
 MAX_HIGHLIGHTED_CHARS: Final = 100_000  # longer files are not highlighted
 MAX_HIGHLIGHT_VALUES: Final = 1_500  # per line, three for each token

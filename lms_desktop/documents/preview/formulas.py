@@ -82,7 +82,7 @@ def paint_formula(svg: Element, font_px: int) -> FormulaImage:
     scale = pixels_per_em / UNITS_PER_EM
     top = floor(box.top() * scale)
     bottom = ceil(box.bottom() * scale)
-    width = 4 * ceil(box.width() * scale / 4)  # Qt would pad other rows
+    width = 4 * ceil(box.width() * scale / 4)  # a multiple of 4, so that Qt does not pad the rows
     image = QImage(width, bottom - top, QImage.Format.Format_Alpha8)
     image.fill(0)
     with QPainter(image) as painter:

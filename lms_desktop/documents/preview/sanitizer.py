@@ -152,7 +152,7 @@ class _Sanitizer:
                 language = _LANGUAGE.search(" ".join(element.xpath("@class | code/@class")))
                 return f"<pre>{self._embed(CodeBlock(code, language[1])) if language else escape(code)}</pre>"
             case "math" | "span" if formula := read_formula(element):
-                self._chars_left -= len(formula.text)  # a part of it would be another formula
+                self._chars_left -= len(formula.text)  # Never truncate a formula: that changes its meaning.
                 return self._formula(formula, element)
             case "img":
                 return self._image(element.get("src", ""), element.get("alt", ""), element.get("width", ""))

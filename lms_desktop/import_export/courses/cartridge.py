@@ -296,7 +296,7 @@ class _CartridgeReader:
                 entry = SourceItem(key, Kind.OTHER, "")
                 entry.needs_link = hides_pages and any(name.startswith("wiki_content/") for name in members)
                 self._place(entry, key)
-                if not self._is_canvas:  # Only Canvas shows these.
+                if not self._is_canvas:  # Only Canvas shows students items that are not in the outline.
                     entry.keep_as_draft(_("Draft: it was not in the course's outline."))
                 self._course.unlisted.append(entry)
 

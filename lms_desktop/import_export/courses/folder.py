@@ -77,7 +77,7 @@ def _read_entries(package: Package, course: SourceCourse) -> dict[str, SourceIte
     exports = tuple(formats)
     course.notes += [about(folder, str(known.refusal())) for folder, known in formats.items()]
     for name in sorted((*package.paths, *package.rejected), key=natural_order):
-        if name.startswith(exports):  # with its hidden items and students' work
+        if name.startswith(exports):  # A nested export may hold hidden items and students' work.
             continue
         title = basename(name).rpartition(".")[0].replace("_", " ") or basename(name)
         entry = entries[name] = SourceItem(name, Kind.FILE, title)

@@ -155,7 +155,7 @@ class CourseReader:
     def _finish(self, course: ReadCourse) -> ReadCourse:
         model = _within_limits(replace(course.model, notes=(*self._notes, *course.model.notes)))
         for path in set(self._scratch.iterdir()) - set(map(Path, model.paths)):
-            filesystem.remove(path)  # including students' work
+            filesystem.remove(path)  # Unused files of an export may include students' work.
         return replace(course, model=model)
 
 

@@ -147,7 +147,8 @@ class _MoodleWriter:
         if hint.body is not None:
             self.notes.append(_("Sub-questions became hints, without their answers."))
         if isinstance(hint.body, ChoiceBody):
-            options = sorted(self._inline(option.text) for option in hint.body.options)  # hides the key
+            # Sort the options, so that their order does not reveal the correct one.
+            options = sorted(self._inline(option.text) for option in hint.body.options)
             html += "<ul>" + "".join(f"<li>{option}</li>" for option in options) + "</ul>"
         self._rich(self._question, "hint", html)
 

@@ -101,7 +101,7 @@ Its negative examples include questions in nine languages on topics that the mat
 ANSWER_THRESHOLD: Final = 0.35  # log odds, before per-course calibration
 DECLINE_THRESHOLD: Final = -2.6  # questions between the two thresholds are borderline
 COVERAGE_THRESHOLD: Final = 0.0  # log odds of coverage below which an on-topic question is borderline
-WEAK_MATCH_THRESHOLD: Final = 1.0  # and below which its answer carries a warning
+WEAK_MATCH_THRESHOLD: Final = 1.0  # log odds of coverage below which an answer carries a warning
 
 
 def log_odds(features: Features, weights: Features = _RELEVANCE_WEIGHTS) -> float:
@@ -341,7 +341,8 @@ def _verdict_by_topic(
             return AnswerStatus.ANSWERED, RelevanceReason.ON_TOPIC
         if coverage >= COVERAGE_THRESHOLD:
             return AnswerStatus.ANSWERED, RelevanceReason.WEAK_MATCH
-    if logit >= DECLINE_THRESHOLD and not _is_call_for_help(analysis):  # never ask to clarify one
+    # Never ask a student in distress to clarify their message.
+    if logit >= DECLINE_THRESHOLD and not _is_call_for_help(analysis):
         if request.confirmed and has_content:
             return AnswerStatus.ANSWERED, RelevanceReason.CONFIRMED
         return AnswerStatus.BORDERLINE, RelevanceReason.UNSURE

@@ -95,7 +95,8 @@ class _BookCourse:
         self._package = package
         self._book = book
         self._is_incomplete = package.is_truncated or book.is_incomplete
-        # With the same plan IDs, an import of the whole book would keep the pages that lack their images.
+        # An incomplete book gets its own plan IDs. Otherwise a later import of the complete book would treat
+        # the pages that lack their images as already imported.
         self._identity = f"incomplete/{book.identity}" if self._is_incomplete else book.identity
         self._keys: dict[str, str] = {}  # of entries, by the addresses in them
         self._unplaced: list[str] = []  # addresses in empty pages, which lead to the next page

@@ -85,7 +85,9 @@ def _best_against_copies(bodies: Sequence[TypedBody], copies: Sequence[str]) -> 
     marks = [(body, {_mark(body, copy) for copy in copies}) for body in bodies]
     usable = [(body, copy_marks) for body, copy_marks in marks if 1 not in copy_marks]
     for body, copy_marks in usable:
-        if None not in copy_marks or isinstance(body, Numeric):  # which asks for a number instead of a sum
+        # A numeric question leaves a copy for review, but tells the student to enter a number, so it is good
+        # enough.
+        if None not in copy_marks or isinstance(body, Numeric):
             return body
     return usable[0][0] if usable else None
 
