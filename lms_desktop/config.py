@@ -28,7 +28,10 @@ DEFAULTS_FILE = Path("/etc/default/lms-desktop")
 SIGN_IN_FOLDER = "SIGN_IN_FOLDER"
 """The name of IT's setting for school sign-in, under `REGISTRY_KEY` or in `DEFAULTS_FILE`."""
 UNFROZEN_VOLUME = "UNFROZEN_VOLUME"
-"""The name of IT's setting that declares a computer frozen, and says which volume is not."""
+"""The name of IT's setting for computers whose system disk is reset at every reboot (frozen).
+
+Its value is the volume that is not reset, on which the node keeps its data.
+"""
 
 
 class ConfigError(Exception):
@@ -200,7 +203,10 @@ def parse_volume(value: str) -> Path | None:
 
 
 def is_on_unfrozen_volume(data_dir: Path) -> bool:
-    """Return whether this computer is frozen and `data_dir` is its data folder, which may not exist."""
+    """Return whether this computer's system disk is reset at boot, and `data_dir` is its lasting data folder.
+
+    The folder need not exist.
+    """
     return unfrozen_volume() is not None and data_dir.absolute() == service_data_dir()
 
 

@@ -21,7 +21,7 @@ from lms_desktop.resources import resource
 SOURCE_LANGUAGE = "en"
 """The language of the message IDs, which needs no catalogue."""
 REVIEWED_LANGUAGES = frozenset({SOURCE_LANGUAGE})
-"""The others are labelled as not yet reviewed by a native speaker."""
+"""The languages that a native speaker has reviewed. All others are labelled as not yet reviewed."""
 
 _LANGUAGES = MappingProxyType(
     {

@@ -44,7 +44,7 @@ class Locale(NamedTuple):
 
     @property
     def title(self) -> str:
-        """Its English name, followed by its own if the bundled fonts have its script."""
+        """The locale's English name, followed by its native name if the bundled fonts can display that."""
         if self.script not in _BUNDLED_SCRIPTS or self.language == "en":
             return self.english_name
         return f"{self.english_name} – {self.name}"
@@ -55,9 +55,9 @@ class Locale(NamedTuple):
 
 
 NO_LOCALE: Final = Locale()
-"""Neither the course nor the school has chosen one. Its tag, language and script are empty."""
+"""The locale used if neither the course nor the school has one. Its tag, language and script are empty."""
 DECIMAL_COMMA: Final = Locale(decimal=",", group=" ")
-"""Like `NO_LOCALE`, but both "1,500" and "1.500" are 1.5."""
+"""A locale without a language that uses a decimal comma, so both "1,500" and "1.500" are read as 1.5."""
 
 
 @cache

@@ -133,7 +133,10 @@ def has_additions(record: type[Record]) -> bool:
 
 
 def required_version(value: object) -> int:
-    """Return the oldest rules version whose builds can decode a value, or that have a type of record."""
+    """Return the oldest rules version that can decode a value.
+
+    For a `Record` class, return the version that introduced it.
+    """
     if isinstance(value, Enum):
         return _VALUE_VERSIONS.get(type(value), {}).get(value.name, 1)
     if isinstance(value, tuple | list):

@@ -48,7 +48,7 @@ VERSION: Final = b"2"
 """The format that is written. Format 1 predates the first release."""
 ID_BYTES: Final = 16
 MAX_INDEX_BYTES: Final = 128 << 20
-"""Enough for 1.5 million parts."""
+"""The largest backup index, which is enough to list 1.5 million parts."""
 MAX_CONTENT_BYTES: Final = 8 << 20
 """The plaintext limit of a part. The writer aims for 1 MiB and overshoots by at most one item."""
 PART_OVERHEAD: Final = BOX_OVERHEAD + KEY_BYTES + AEAD_OVERHEAD
@@ -153,7 +153,11 @@ class BackedUpEntries(Record):
 _INDEX_TYPES: Final = {2: BackupIndex}
 """The reader of each format that was ever released. Never remove one."""
 _FIRST_LINE: Final = re.compile(MAGIC + rb"(\d{1,9})(?: ([!-~]{1,64}))?\n")
-"""The same in every format, so that an older release can name the one that it takes."""
+"""Matches the first line of an index: the format number, and the release that wrote it.
+
+The line is the same in every format, so that an older release can say which release is needed to read the
+backup.
+"""
 
 
 def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: SigningKey) -> bytes:
@@ -193,7 +197,8 @@ def decode_index(raw: bytes) -> BackupIndex:
     try:
         index = _INDEX_TYPES[version].parse(raw[line.end() :])
     except WireError as error:
-        if _release_number(program) > _release_number(__version__):  # It may have added a field.
+        # A newer release may have added a field, so the index is not necessarily corrupt.
+        if _release_number(program) > _release_number(__version__):
             raise _newer_backup_error(program) from error
         raise _corrupt_index_error() from error
     if not index.verify(b"", index.header.machine_public) or index.header.program != program:

@@ -1,6 +1,8 @@
-"""Purges what nobody has to ask for: ended grants, deleted scans, and content that missed its erasure.
+"""Erases log content that needs no administrator's decision.
 
-Grants are purged so that a secret that is found later unlocks nothing.
+That is expired and revoked device grants, deleted scans, and content that arrived after its person's data was
+erased. A grant holds a student's keys, encrypted with a device's secret. Once the grant is erased, someone
+who finds that secret cannot unlock anything.
 """
 
 from collections.abc import Sequence
@@ -18,7 +20,10 @@ from lms_desktop.trust.primitives import random_bytes
 
 
 class AutomaticEraser:
-    """Proposes the purges while this node leads. They are spaced out, because each discards the snapshots."""
+    """Proposes automatic purges while this node is the leader.
+
+    Purges are spaced out, because each one invalidates the ledger's snapshots.
+    """
 
     def __init__(self, me: LocalMachine, host: RaftHost, proposals: ProposalRouter) -> None:
         self._me = me
@@ -44,7 +49,11 @@ class AutomaticEraser:
         return self._host.clock.monotonic_ms() / 1000
 
     def _back_off(self, now: float) -> None:
-        """An erased user can keep sending old content, so the interval doubles until they pause."""
+        """Schedule the next purge of content, doubling the interval up to a limit.
+
+        An erased user could otherwise force constant purges by continuing to send old content. The interval
+        is reset after a quiet period.
+        """
         shortest = self._host.timeouts.content_purge_interval_s
         longest = self._host.timeouts.grant_purge_interval_s
         has_paused = now >= self._next_content_purge + longest
@@ -53,7 +62,11 @@ class AutomaticEraser:
         self._next_content_purge = now + self._content_interval_s
 
     def _ended_grants(self) -> list[int]:
-        """A purge cannot be undone, so after a jump of the clock only revoked grants count as ended."""
+        """Return the log indexes of the device grants to purge.
+
+        A purge cannot be undone, so after a recent jump of the clock only revoked grants are included, and
+        not those that appear to have expired.
+        """
         ledger = self._host.ledger
         is_steady = self._host.retention.is_steady_for(MAX_STEP_MS)
         return ended_grant_entries(ledger.db, ledger.timestamp if is_steady else 0)

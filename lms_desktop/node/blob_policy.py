@@ -32,7 +32,9 @@ _RECOVERY_ALARMS: Final = (
 
 
 class BlobPolicy:
-    """Answers the reconciler's and the cache's questions. Blobs are named by their manifest hashes.
+    """Tells `BlobReconciler` and `BlobCache` which blobs to download, keep and evict.
+
+    Blobs are identified by their manifest hashes.
 
     Args:
         served_courses: Returns the courses that the tutor needs here, or None for all.
@@ -65,7 +67,7 @@ class BlobPolicy:
         return self._ledger.is_storage_node(self._host.machine)
 
     def has_referrals(self) -> bool:
-        """Return whether every machine can refer requests for a chunk to others."""
+        """Return whether the school's rules version lets a node redirect a chunk request to other peers."""
         return active_rules_version(self._db) >= RequestChunk.SINCE
 
     def is_settled(self) -> bool:
@@ -81,7 +83,11 @@ class BlobPolicy:
         )
 
     def required(self, wanted: Callable[[], Sequence[bytes]], after: int) -> RequiredBlobs:
-        """Return the blobs to download: all on a storage node, and otherwise quizzes and those `wanted`."""
+        """Return the blobs that this machine must download.
+
+        A storage node needs every blob, and its submissions are listed from log index `after` on. Any other
+        machine needs the questions of current quizzes, and the files that `wanted` returns.
+        """
         db = self._db
         if self._ledger.machine(self._host.machine) is None:  # still replaying the time before it joined
             return RequiredBlobs((), ())
@@ -104,7 +110,7 @@ class BlobPolicy:
         return in_transit.union(*self.eviction_classes())
 
     def gc_roots(self) -> set[bytes] | None:
-        """Like `referenced`, but None while garbage cannot be recognised.
+        """Return the blobs that garbage collection must keep, or None if it is not safe to collect now.
 
         A partly rebuilt ledger lacks references, and a jump of the clock makes every blob look old.
         """
@@ -128,7 +134,11 @@ class BlobPolicy:
         return MAX_STAFF_CACHE_BYTES if self._graders() else MAX_CACHE_BYTES
 
     def course_files(self) -> Mapping[bytes, int]:
-        """Return the sizes of the files to prefetch: work to grade, the signed-in user's, then others."""
+        """Return the size in bytes of each file to prefetch, by manifest hash, most important first.
+
+        Work to grade comes first, then the files of the courses in use now, then those of recently used
+        courses.
+        """
         served = self._served_courses()
         work: dict[bytes, int] = {}
         for person in self._graders():

@@ -106,7 +106,10 @@ def _boot_identity(folder: Path, storage: LogStorage) -> MachineIdentity:
 
 
 def _renew(folder: Path, storage: LogStorage, identity: MachineIdentity) -> MachineIdentity:
-    """Switch to a new incarnation, because the log lacks this one's votes and acknowledgements."""
+    """Give this machine a new identity in Raft (incarnation), and return its updated identity.
+
+    This is needed when the stored log lacks the votes and acknowledgements of the current incarnation.
+    """
     identity = renew_incarnation(folder, identity)
     storage.set_incarnation(identity.incarnation)
     return identity
@@ -138,7 +141,9 @@ def _stored_cluster_id(storage: LogStorage) -> bytes | None:
 def _resolve_membership(
     folder: Path, identity: MachineIdentity, ledger: Ledger, cluster: ClusterInfo | None
 ) -> tuple[ClusterInfo | None, MachineIdentity | None]:
-    """Return the `cluster` and `cloned_identity` fields of `NodeState`.
+    """Work out which cluster this machine belongs to, and whose disk it was cloned from, if anyone's.
+
+    The result is the `cluster` and `cloned_identity` fields of `NodeState`.
 
     If `school.json` is missing or came from a cloned disk, the machine ID is looked up in the ledger by key.
     """

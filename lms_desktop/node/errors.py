@@ -27,11 +27,14 @@ class RoamingProfileError(NodeConfigError):
 
 
 class UnsuitableVolumeError(NodeConfigError):
-    """A frozen computer's unfrozen volume cannot hold a data directory."""
+    """The volume that should keep this computer's data across reboots cannot hold a data directory."""
 
 
 class VolumeMissingError(NodeError):
-    """A frozen computer's unfrozen volume is not mounted. The service manager keeps restarting the node."""
+    """The volume that keeps this computer's data across reboots is not mounted.
+
+    The service manager keeps restarting the node until it is.
+    """
 
 
 class DirectoryLockedError(NodeError):
@@ -55,7 +58,7 @@ class ClusterMismatchError(NodeConfigError):
 
 
 class DataVersionError(NodeConfigError):
-    """This release cannot open or update the data, which is intact. The hint names one that can."""
+    """This release cannot open or update the data, which is intact. The hint names a release that can."""
 
 
 class DiskFullError(NodeError):

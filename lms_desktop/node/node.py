@@ -110,7 +110,8 @@ class Node:
             if self._provisioning is not None and self._provisioning.guest:
                 guest.clear_stale_identity(self._folder)
             elif self._provisioning is not None and guest.has_joined(self._folder):
-                guest.clear_identity(self._folder)  # It becomes a member, and keeps its outbox.
+                # The former guest joins as a permanent member, and keeps its outbox.
+                guest.clear_identity(self._folder)
             state = open_node_state(storage, self._provisioning, self._clock.utc_ms(), stack)
             self.identity = state.identity
             self._storage = state.storage

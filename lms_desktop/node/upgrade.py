@@ -50,7 +50,10 @@ _DAMAGED_LOG: Final = translatable(
 _CHANGED_RULES: Final = translatable("it would change the school's records")
 _NO_SNAPSHOTS: Final = 1 << 62
 _MIN_FREE_BYTES: Final = 1 << 20
-"""With less, SQLite may be unable to create its shared-memory files, which it reports as an I/O error."""
+"""The free space below which an update of the data is refused.
+
+SQLite may then be unable to create its shared-memory files, which it reports as an I/O error.
+"""
 _log = logging.getLogger(__name__)
 
 
@@ -141,9 +144,10 @@ async def open_storage(
 
 
 async def update_archives(folder: Path, on_progress: Callable[[int], None]) -> None:
-    """Update the archives of earlier epochs, from which orphans are read. Call it at every start.
+    """Update the data folders that disaster recoveries archived, so that lost commands stay readable.
 
-    One that fails is left as it is. If this release cannot replay it, only the next release tries again.
+    Call this at every start. An archive whose update fails is left as it is. If this release cannot replay an
+    archive, only the next release tries again.
     """
     for archive in archive_folders(folder):
         refused = archive / f"refused-by-{__version__}"
@@ -172,7 +176,8 @@ def _migrate_unless_corrupt(db: sqlite3.Connection, path: Path, scripts: Sequenc
     except sqlite3.DatabaseError as error:
         if not database.is_corruption(error):
             raise
-        db.rollback()  # Its owner quarantines it and raises an alarm.
+        # The component that owns this database will quarantine it and raise an alarm.
+        db.rollback()
 
 
 async def _rebuild(
@@ -232,7 +237,10 @@ def _stop_reason(storage: LogStorage, ledger: Ledger) -> Text:
 
 
 def _space_needed(folder: Path) -> int:
-    """The write-ahead log holds a second copy of the tables until the transaction commits."""
+    """Estimate the free bytes needed to rebuild the ledger's tables.
+
+    The write-ahead log holds a second copy of the tables until the transaction commits.
+    """
     return (folder / LEDGER_FILE).stat().st_size * 5 // 4
 
 

@@ -91,7 +91,7 @@ NO_MATCH: Final = MatchIndex(0, 0)
 
 
 class VoterMatch(Record, gc=False):
-    """The highest known match of one voter."""
+    """The last log entry that one voter is known to have acknowledged."""
 
     machine: Count
     match: MatchIndex

@@ -50,7 +50,10 @@ class Refusal(StrEnum):
 
 
 class Challenge(Extensible):
-    """The gateway's first message, and all that a stranger learns. `time_ms` is cluster time."""
+    """The gateway's first message, with a nonce that the device must sign.
+
+    It is all that an unauthenticated client learns. `time_ms` is cluster time.
+    """
 
     lowest: int
     highest: int
@@ -86,7 +89,7 @@ class ChunkPiece(Record):
 
 
 class FetchPiece(Request[ChunkPiece]):
-    """Get a piece of what `FetchChunk` would return."""
+    """Download one piece of a file's chunk. Unlike `FetchChunk`, this shows progress on a slow link."""
 
     SINCE = 2
 
@@ -105,7 +108,9 @@ class ReplyPiece(Record, tag=True):
 
 
 class PresentPermits(Request[None]):
-    """Prove which work for selected students is assigned to the caller. Sent again on each connection.
+    """Prove to the gateway that assignments for selected students are assigned to the caller.
+
+    The device sends this again on each connection.
 
     Attributes:
         permits: (override, extended due date or 0, secret), each of which opens that override's commitment.

@@ -14,7 +14,7 @@ MAX_BATCH_BYTES: Final = 1 << 20
 """A batch or page ends with the value that reaches this size."""
 MAX_REPLICAS: Final = 9
 ARRIVAL_TOLERANCE_MS: Final = 1_000
-"""Machines whose times of arrival differ by less received a value together."""
+"""Two machines count as having received a value simultaneously if their times differ by less than this."""
 REPAIR_WAIT_S: Final = 60.0
 
 SignedValue = Annotated[bytes, Meta(max_length=LatestValue.MAX_BYTES)]
@@ -24,7 +24,9 @@ ChangeCursor = tuple[Count, Count]
 
 
 class ValueTimes(Record):
-    """A value's history in ms: Unix times on disk, and ages between machines, whose clocks may differ.
+    """When a value was written and received, in ms.
+
+    On disk the fields are Unix times. Between machines they are sent as ages, because clocks may differ.
 
     Attributes:
         written: When its author's computer stored it. Its time to live counts from here.
@@ -124,7 +126,8 @@ class ValueAck(Record):
 
     Attributes:
         copies: The number of machines that have it on disk, including this one.
-        durable: Two of them are not guests, or one if the school has no second such machine.
+        durable: At least two of those machines keep their data across reboots (are not guests). One is enough
+            if the school has no second such machine.
     """
 
     copies: Count
@@ -144,13 +147,16 @@ class PutValue(Request[ValueAck]):
 class ListValueReplicas(
     Request[Annotated[tuple[tuple[Number, bool], ...], Meta(max_length=MAX_REPLICAS + 1)]]
 ):
-    """List the machines to read from as (machine, is a storage node). `thorough` includes silent ones."""
+    """List the machines from which to read values, as (machine, is a storage node).
+
+    With `thorough`, machines that have not been heard from recently are included.
+    """
 
     thorough: bool
 
 
 class ReadValues(Request[ValuePage]):
-    """Relay a read to a machine, which may be this one."""
+    """Read a page of values from the given machine, through the local node. It may be this machine."""
 
     machine: Number
     request: GetValues

@@ -251,7 +251,10 @@ class NodeStatus(Extensible):
 
     @property
     def is_offline_guest(self) -> bool:
-        """Whether any write, even a read marker, would raise the warning that a restart loses work."""
+        """Whether this machine loses its data at reboot and cannot sync now.
+
+        Any write, even marking something as read, would then raise the warning that a restart loses work.
+        """
         return self.guest and not self.quorum
 
     @property
@@ -648,13 +651,13 @@ class ListEarlierReceipts(Request[Annotated[tuple[bytes, ...], Meta(max_length=1
 
 
 class CountOrphans(Request[Count]):
-    """Count an author's orphaned commands that are neither restored nor discarded."""
+    """Count an author's commands that a disaster recovery lost and that await restoring or discarding."""
 
     author: Number
 
 
 class ListOrphans(Request[OrphanPage]):
-    """List one page of all authors' orphaned commands. Empty after the last page."""
+    """List one page of all authors' commands that a disaster recovery lost. Empty after the last page."""
 
     start: Count
 

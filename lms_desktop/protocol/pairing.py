@@ -10,22 +10,29 @@ from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Hash
 
 
 class OfferPairing(Request[None]):
-    """Hold a signed `PairingOffer` in place of its author's last one. Nodes relay it to the gateway's."""
+    """Have the gateway's node keep a signed `PairingOffer` until a browser claims it.
+
+    The offer replaces its author's previous one. Any other node forwards the request to the gateway's node.
+    """
 
     offer: Annotated[bytes, Meta(max_length=PairingOffer.MAX_BYTES)]
 
 
 class WithdrawPairing(Request[None]):
-    """Forget the offer for a code's public key, unless it has been claimed. Relayed like `OfferPairing`."""
+    """Cancel the pairing offer for a code's public key, unless a browser has claimed it.
+
+    The request is forwarded to the gateway's node.
+    """
 
     code: Hash
 
 
 class ClaimPairing(Request[bytes]):
-    """Commit an offer's grant, and get its wrapped secret in a sealed box for the `PairingClaim`'s recipient.
+    """Redeem a pairing code: commit the grant of its offer, and get the new device's wrapped secret.
 
-    Only the first recipient gets an answer, and may ask again. Fails with `pairing_expired` if the code is
-    unknown, used or expired, with `rejected` if the grant is, and with `no_quorum`, which leaves it unused.
+    The response is a sealed box for the recipient named in the `PairingClaim`. Only the first recipient gets
+    an answer, and may ask again. Fails with `pairing_expired` if the code is unknown, used or expired, with
+    `rejected` if the ledger rejects the grant, and with `no_quorum`, which leaves the code unused.
     """
 
     claim: Annotated[bytes, Meta(max_length=PairingClaim.MAX_BYTES)]

@@ -35,7 +35,10 @@ PROTOCOLS: Final = (1, 2)
 PARTS_PROTOCOL: Final = 2
 """The first version in which long messages are sent in parts."""
 MAX_PART_BYTES: Final = 64 << 10
-"""Larger parts cost less CPU time, but six must cross a link that falls to 256 kbit/s within 15 s."""
+"""The largest part of a long message.
+
+Larger parts cost less CPU time, but six parts must still arrive within 15 s if the link slows to 256 kbit/s.
+"""
 GENESIS_EPOCH_ID: Final = bytes(16)
 """The epoch ID of the first epoch, which was not started by a disaster recovery."""
 MAX_TIME_MS: Final = 253_370_764_799_999
@@ -210,7 +213,7 @@ class MachineStatus(Record, tag=6):
 
     @property
     def has_all_files(self) -> bool:
-        """Whether it stores all that its log requires. With an empty log, it has not started to copy."""
+        """Whether the sender stores all the files that its log refers to. False while its log is empty."""
         return 0 < self.applied <= self.blobs_complete_index
 
 
@@ -227,7 +230,10 @@ Message: TypeAlias = consensus.Message | MachineStatus | ForwardedCommands
 
 
 class GetSponsor(Request[Number]):
-    """Get the author for a new machine's `MachineJoin`: the token or machine whose key it connects with."""
+    """Get the ID that a joining machine must name as the author of its `MachineJoin`.
+
+    That is the ID of the join token or machine whose key the caller connected with.
+    """
 
 
 class Admitted(Record):
@@ -626,7 +632,7 @@ class Orphan(Record):
 
     @property
     def key(self) -> tuple[int, bytes, int]:
-        """Its original command ID."""
+        """The ID that the command had before the recovery: (author, client session, sequence number)."""
         return self.author, self.client_session, self.seq
 
 

@@ -123,7 +123,10 @@ class CheckingLevel(IntEnum):
 
     OFF = 0
     ARITHMETIC = 1
-    """Only what a calculator would show: no algebra, which would confirm guesses, and no named mistakes."""
+    """Check only what a calculator could.
+
+    Algebra is not checked, because that would confirm guesses, and mistakes are not named.
+    """
     FULL = 2
 
 

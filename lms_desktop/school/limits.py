@@ -116,7 +116,7 @@ MAX_TOPIC_REPORTS = 20
 MAX_CITATIONS = 8
 MAX_QUOTE_LENGTH = 800
 MAX_EXCHANGES_PER_QUERY = 100
-"""Kept low because each row may hold a maximum-size ciphertext."""
+"""The most tutor exchanges that one query returns. It is low, because each may hold a large ciphertext."""
 
 MAX_TIMESTAMP = 253_370_764_799_999
 """The last millisecond of 9998 UTC, which is a valid date in every time zone."""

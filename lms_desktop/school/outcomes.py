@@ -217,7 +217,7 @@ def outcome_message(code: int) -> str:
 
 
 def outcome_text(code: int) -> Text:
-    """Like `outcome_message`, but for another process to translate."""
+    """Return the untranslated message for an outcome code, for another process to translate."""
     try:
         return Outcome(code).text
     except ValueError:

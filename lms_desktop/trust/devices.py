@@ -85,7 +85,7 @@ class DeviceProof(SignedRecord):
 
 
 class PinnedKey(Record):
-    """One generation of the staff key of the course or group `owner`."""
+    """A staff public key that a device trusts: one generation of the key of the course or group `owner`."""
 
     owner: Number
     generation: Number
@@ -109,7 +109,11 @@ class StaffPins(SignedRecord):
     signers: Annotated[tuple[Hash, ...], Meta(max_length=MAX_PINS)]
 
     def trusts(self, key: CourseKey, signature: bytes) -> bool:
-        """Return whether a staff key is pinned, or is newer than any pinned one and has a pinned signer."""
+        """Return whether a device may encrypt to a staff key.
+
+        The key must either be pinned, or be newer than any pinned key of its course and be signed by one of
+        `signers`.
+        """
         for pin in self.keys:
             if pin.owner == key.course and pin.generation >= key.number:
                 return (pin.generation, pin.public) == (key.number, key.public)
@@ -146,7 +150,9 @@ class PairingCode:
 
 
 class PairingOffer(SignedRecord):
-    """A new device key for whoever first presents a code, signed by the author of `grant`.
+    """Offers a new device key to the first browser that presents a pairing code.
+
+    The offer is signed by the student who is the author of `grant`.
 
     Attributes:
         code: The code's public key.
@@ -163,7 +169,9 @@ class PairingOffer(SignedRecord):
 
 
 class PairingClaim(SignedRecord):
-    """Asks for an offer's secret. Signed with the code, whose public key is `code`.
+    """A browser's request for the device secret in a `PairingOffer`.
+
+    It is signed with the key derived from the pairing code, whose public half is `code`.
 
     The answer is encrypted to the browser's ephemeral X25519 key `recipient`, so a recorded or replayed
     exchange is useless, even with the code.

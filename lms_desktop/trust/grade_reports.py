@@ -47,6 +47,6 @@ class GradeReport(SignedRecord):
         return pdf + REPORT_MARKER + self.raw.hex().encode() + b"\n" + pdf[pdf.rfind(b"startxref") :]
 
     def covers(self, file: bytes) -> bool:
-        """Return whether `file` is exactly the one that was signed, with nothing appended."""
+        """Return whether `file` is exactly the report that was signed, with nothing appended."""
         pdf = file.rpartition(REPORT_MARKER)[0]
         return hashlib.sha256(pdf).digest() == self.pdf_sha256 and self.append_to(pdf) == file

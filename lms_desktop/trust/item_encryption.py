@@ -242,7 +242,7 @@ class CourseKey(Record):
         return cls(cluster_id, course, number, key.public), key
 
     def sign(self, author: SigningKey) -> bytes:
-        """Return the signature with which its creator vouches for this key to devices that have no log."""
+        """Sign this public key as its creator, so that devices without a copy of the log can trust it."""
         return author.sign(_STAFF_KEY_TAG + encode(self))
 
     def is_signed_by(self, author: bytes, signature: bytes) -> bool:

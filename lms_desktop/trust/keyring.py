@@ -141,7 +141,7 @@ class WrappedPersonKeys(Record):
 
 @dataclass(frozen=True, slots=True, repr=False)
 class PreparedPassphrase:
-    """A passphrase with its Argon2id output `key` for `salt`, at the default cost.
+    """A passphrase with its precomputed Argon2id output `key`, for `salt` and the default cost.
 
     Keys that are wrapped with it are ordinary ones: unwrapping derives `key` again. Accounts that share it
     also share the salt, so it suits only a passphrase that is public anyway, such as the demo's.
@@ -152,7 +152,7 @@ class PreparedPassphrase:
     key: bytes
 
     def wrap(self, keys: PersonKeys, *, cluster_id: bytes, person: int) -> bytes:
-        """Like `wrap_person_keys`, without the delay."""
+        """Encrypt a person's keys like `wrap_person_keys`, but skip the slow Argon2id derivation."""
         return wrap_person_keys(
             keys, self.text, cluster_id=cluster_id, person=person, salt=self.salt, derive=lambda *_: self.key
         )
@@ -227,7 +227,10 @@ def wrap_person_keys(
 def wrap_with_new_passphrase(
     keys: PersonKeys, word_count: int, *, cluster_id: bytes, person: int, prepared: PreparedPassphrase | None
 ) -> tuple[str, bytes]:
-    """Return a passphrase, random unless one is `prepared`, and the result of `wrap_person_keys` with it."""
+    """Encrypt a person's keys with a new passphrase, and return (passphrase, wrapped keys).
+
+    The passphrase is random unless a `prepared` one is given.
+    """
     if prepared is not None:
         return prepared.text, prepared.wrap(keys, cluster_id=cluster_id, person=person)
     passphrase = generate_passphrase(word_count)

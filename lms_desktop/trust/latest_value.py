@@ -13,7 +13,10 @@ MAX_VALUE_BYTES: Final = 768 * 1024
 MAX_VALUE_BLOBS: Final = 2_048
 MAX_TTL_S: Final = 60 * 86_400
 KEEP_TTL_S: Final = MAX_TTL_S
-"""Declares a value to be work, which is kept until it is replaced. Only version 0.1.0 lets it expire."""
+"""The time to live that marks a value as a user's work, which is kept until it is replaced.
+
+Only nodes of version 0.1.0 let such a value expire.
+"""
 QUARANTINE_PREFIX: Final = "?"
 """Starts the topic of a value that arrived after its author's key was replaced. See `quarantined`."""
 
@@ -71,29 +74,31 @@ class LatestValue(SignedRecord):
 
     @property
     def is_work(self) -> bool:
-        """Whether it belongs to a quiz attempt or is declared to be work."""
+        """Whether the value is a user's work: it belongs to a quiz attempt, or is marked to be kept."""
         return bool(self.attempt) or self.ttl_s == KEEP_TTL_S
 
     @property
     def is_quarantined(self) -> bool:
-        """Whether it is in a register for values from `quarantined`."""
+        """Whether the value was set aside because it arrived after its signing key had been replaced."""
         return self.topic.startswith(QUARANTINE_PREFIX)
 
     def quarantined(self) -> "LatestValue":
-        """Return a copy in a separate register, where it replaces nothing that its author is known to own.
+        """Return a copy under a quarantine topic, for a value that is signed with a replaced key.
+
+        The copy has a separate key in the store, so it cannot overwrite the author's genuine saves.
 
         The copy keeps the signature. Raises `WireError` if the topic is too long for the prefix.
         """
         return self._with_topic(QUARANTINE_PREFIX + self.topic.removeprefix(QUARANTINE_PREFIX))
 
     def original(self) -> "LatestValue":
-        """Undo `quarantined`."""
+        """Return the value as its author signed it, without the quarantine prefix on its topic."""
         if self.is_quarantined and self.topic != QUARANTINE_PREFIX:
             return self._with_topic(self.topic.removeprefix(QUARANTINE_PREFIX))
         return self
 
     def verify(self, scope: bytes, public: bytes) -> bool:
-        """Return whether the key signed this value or its `original`."""
+        """Return whether `public` signed this value, ignoring a quarantine prefix that a node added."""
         if super().verify(scope, public):
             return True
         return self.is_quarantined and SignedRecord.verify(self.original(), scope, public)

@@ -97,7 +97,10 @@ class ArrivalProof(SignedRecord, tag="arrival"):
 
 
 class ArrivalReceipt(Record, tag="arrival"):
-    """The student's copy of an `ArrivalProof`, which needs no quorum. Otherwise like `FileReceipt`."""
+    """A student's evidence of when work from home reached the gateway. It needs no quorum.
+
+    Like `FileReceipt`, it includes the file list and the nonce that prove which files were sent.
+    """
 
     cluster_id: Hash
     envelope: Annotated[bytes, Meta(max_length=MAX_ENVELOPE_BYTES)]

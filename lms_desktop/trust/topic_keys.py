@@ -27,7 +27,7 @@ _CLASS_KEY_TAG = domain_tag("class-key")
 
 
 def sign_topic_key(author: SigningKey, cluster_id: bytes, commitment: bytes) -> bytes:
-    """Return the signature with which its creator vouches for a topic key to devices that have no log."""
+    """Sign a topic key's commitment as its creator, so that devices without the log can trust the key."""
     return author.sign(_SIGNATURE_TAG + cluster_id + commitment)
 
 

@@ -45,13 +45,13 @@ class StudyKind(IntEnum):
     SUMMARY = 1
     PRACTICE = 2
     EXPLANATION = 3
-    """The question's text is a quiz question, and its attached text is the student's answer."""
+    """Explain a quiz question. The request's text is that question, and the student's answer is attached."""
     QUESTION_DRAFT = 4
-    """For course staff only."""
+    """Draft a quiz question from a material. Only course staff may ask for this."""
     CONCEPT = 5
-    """Like `EXPLANATION`, but the text has no correct answer, because the student may not see one."""
+    """Like `EXPLANATION`, but the request omits the correct answer, because the student may not see it."""
     CHECK = 6
-    """The question's text and attached text are the student's own work."""
+    """Check a student's own work, which is in the question's text and attached text."""
 
 
 class StudyTask(Record):

@@ -58,9 +58,9 @@ def is_signed_by_majority(voters: VoterKeys, message: bytes, signatures: Iterabl
 def verify_voters(genesis: Genesis, epoch_id: bytes, chain: VoterChain, pin: bytes) -> VoterKeys | None:
     """Return the voters after the last change, or None if the chain does not prove them.
 
-    A change without enough signatures is skipped, since its predecessors may have signed a later one.
-    After voters were demoted, the set before may sign too, because one of the rest can lose its disk before
-    it signs. That trusts nobody new: the sender could have omitted the demotion.
+    A change without enough signatures is skipped, since its predecessors may have signed a later one. After a
+    demotion, the larger set from before it may also sign the next change, because a remaining voter can lose
+    its disk before it signs. That trusts nobody new: the sender could have omitted the demotion.
 
     Args:
         genesis: It must match the cluster ID that this machine was given.

@@ -44,7 +44,7 @@ def random_words(count: int) -> str:
 
 
 def words_as_digits(words: str) -> str:
-    """Return the other way to type these words, such as "0007-2047". Raises like `parse_words`.
+    """Return a passphrase or code as the words' indexes, such as "0007-2047". Raises like `parse_words`.
 
     With hyphens, unlike spaces, the groups keep their order in right-to-left text.
     """

@@ -26,7 +26,10 @@ FILE: Final = "last-backup.json"
 REQUEST_TIMEOUT_S: Final = 2.0
 MAX_CLOCK_SKEW_MS: Final = 120_000
 STARTUP_GRACE_MS: Final = 3_600_000
-"""Time for a backup that fell due while the machines were off to complete."""
+"""How long after startup the warning about overdue backups is suppressed.
+
+This lets a backup that fell due while the machines were off complete first.
+"""
 _log = logging.getLogger(__name__)
 
 
@@ -128,7 +131,7 @@ class LastBackupTracker:
         return self.latest
 
     def _on_report(self, reporter: int, last: BackupRecord) -> None:
-        """Accept a machine's report about itself, or a storage node's about any machine.
+        """Record a peer's report of a backup, if the peer made that backup or is a storage node.
 
         Raises `WireError` if it is dated in the future.
         """

@@ -17,7 +17,9 @@ MAX_MEMORY_BYTES: Final = 128 << 20
 
 
 class ValueSnapshot:
-    """A copy of the store, because values and the blobs that they need keep changing during a backup.
+    """A temporary copy of the autosaves for one backup.
+
+    It is needed because autosaves, and the blobs that they refer to, keep changing while the backup runs.
 
     Attributes:
         blobs: The manifests that the values refer to.
@@ -31,7 +33,7 @@ class ValueSnapshot:
         self._sizes: list[int] = []
 
     def read(self, data: Path, cluster_id: bytes, ledger: sqlite3.Connection) -> None:
-        """Copy a data folder's values, without erased ones that the node has yet to delete."""
+        """Copy a data folder's autosaves, skipping any that are erased but not yet deleted from disk."""
         batch: list[TimedValue] = []
         size = 0
         try:
@@ -52,7 +54,7 @@ class ValueSnapshot:
             self._sizes.append(self._file.write(encode(batch)))
 
     def parts(self) -> Iterator[bytes]:
-        """Yield encoded `TimedValues` with Unix times."""
+        """Yield the copied autosaves in batches, each an encoded `TimedValues` with Unix times."""
         self._file.seek(0)
         yield from map(self._file.read, self._sizes)
 

@@ -1,4 +1,4 @@
-"""Bounds the blobs that a workstation or guest has only as copies of those on the storage nodes.
+"""Limits the disk space for cached blobs on machines that are not storage nodes.
 
 A blob is evicted only after two storage nodes, or the only one, have read and verified their copies. Nothing
 is recorded beforehand, so an interrupted eviction just leaves a partial blob. Manifests are never evicted,
@@ -20,7 +20,7 @@ from lms_desktop.protocol.peers import VerifyBlob
 
 REQUIRED_COPIES: Final = 2
 LOW_WATERMARK: Final = 0.9
-"""The share of the budget that prefetching fills and eviction returns to."""
+"""The fraction of the cache's size budget that prefetching fills, and to which eviction shrinks it."""
 LOW_DISK_BYTES: Final = 2 * 10**9
 VERIFY_TIMEOUT_S: Final = 10.0
 _log = logging.getLogger(__name__)
@@ -42,8 +42,8 @@ class CachePolicy(Protocol):
 class BlobCache:
     """Watches the disk, chooses what to prefetch, and evicts. Create it on the event loop.
 
-    The cache's budget is half of the space that the store would have left without it, up to the policy's
-    limit. It therefore shrinks as work or other programs fill the disk.
+    The cache's budget is half of the space that the store would have free if the cache were empty, up to the
+    policy's limit. It therefore shrinks as work or other programs fill the disk.
 
     Attributes:
         is_disk_low: Less than `LOW_DISK_BYTES` are free.
@@ -101,7 +101,10 @@ class BlobCache:
                     raise
 
     async def trim(self) -> int:
-        """Evict as much of what exceeds the budget as is safe now. Return the bytes freed."""
+        """Evict cached blobs until the cache is within its budget, and return the bytes freed.
+
+        A blob is skipped unless the storage nodes confirm that they have it.
+        """
         async with self._evicting:
             if not self._may_evict() or (pinned := self._policy.pinned()) is None:
                 return 0
@@ -161,7 +164,10 @@ class BlobCache:
     def _list_candidates(
         self, classes: Sequence[Collection[bytes]], wanted: Sequence[bytes], pinned: set[bytes]
     ) -> list[tuple[bytes, dict[bytes, int]]]:
-        """Return (manifest hash, chunk sizes) in eviction order. A shared chunk goes with its last blob."""
+        """Return (manifest hash, chunk sizes) of the blobs that may be evicted, in eviction order.
+
+        A chunk that several blobs share is listed only under the last of them.
+        """
         ranks = {digest: rank for rank, group in enumerate(classes) for digest in group}
         ranks |= {digest: rank for rank, digest in enumerate(reversed(wanted), len(classes))}
         inventory = self._store.inventory(ranks.keys() | pinned)
@@ -174,7 +180,10 @@ class BlobCache:
         return candidates[::-1]
 
     async def _is_safe_to_evict(self, digest: bytes, holders: set[int]) -> bool:
-        """Ask the storage nodes in `holders` to verify a blob, and remove those that do not respond."""
+        """Return whether enough storage nodes have an intact copy of a blob to evict it here.
+
+        The nodes in `holders` are asked, and any that fail to respond are removed from that set.
+        """
         needed = min(REQUIRED_COPIES, len(self._policy.storage_nodes()))
         if len(holders) < needed:
             return False

@@ -1,9 +1,10 @@
 """Requests and serves single chunks, so that each crosses a slow link about once.
 
-All nodes ask the same holder for a given chunk (rendezvous hashing, Thaler and Ravishankar, 1998). The holder
-sends it to the first, and refers the others to those who asked before them. A node follows a referral only
-to a peer that it measures to be nearby, and waits while that peer is still downloading. It abandons a peer
-that takes far longer than another holder would.
+A holder is a machine that has a chunk. All nodes ask the same holder for a given chunk (rendezvous hashing,
+Thaler and Ravishankar, 1998). The holder sends the chunk to the first node that asks. Later nodes get a
+*referral*: a list of the nodes that asked before them. A node follows a referral only to a peer that it
+measures to be nearby, and waits while that peer is still downloading. It abandons a peer that takes far
+longer than another holder would.
 
 Until the school has rules version 2, there are no referrals or probes.
 """
@@ -38,9 +39,12 @@ MAX_UPLOAD_SLOTS: Final = 4
 SLOT_IDLE_S: Final = 0.5
 PENDING_POLL_S: Final = 0.5
 MAX_PENDING_S: Final = 60.0
-"""How long a peer's own download may stand still. At 256 kbit/s, it may be 35 s behind another chunk."""
+"""How long to wait for a peer whose own download of the requested chunk makes no progress.
+
+At 256 kbit/s, that download may be queued behind another chunk for 35 s.
+"""
 PATIENCE: Final = 8
-"""A peer is abandoned once it has taken this many times as long as another holder would."""
+"""A chunk request is abandoned once it has taken this many times as long as another peer would need."""
 REFERRAL_TTL_S: Final = 600.0
 MAX_REFERRED_CHUNKS: Final = 4_096
 
@@ -85,7 +89,10 @@ class RecentHolders:
         self._by_chunk: OrderedDict[bytes, dict[int, float]] = OrderedDict()
 
     def add(self, digest: bytes, machine: int) -> None:
-        """Record a holder. One that is already known keeps its place."""
+        """Record that a machine has or is downloading a chunk.
+
+        A known machine keeps its place in the order.
+        """
         holders = self._by_chunk.setdefault(digest, {})
         holders[machine] = time.monotonic()
         if len(holders) > 2 * MAX_REFERRALS:
@@ -95,7 +102,10 @@ class RecentHolders:
             self._by_chunk.popitem(last=False)
 
     def before(self, digest: bytes, machine: int) -> tuple[int, ...]:
-        """Return the latest holders that came before `machine`. The order keeps waits from forming cycles."""
+        """Return the most recent machines that had or requested a chunk before `machine` did.
+
+        Referring only to earlier machines keeps two of them from waiting for each other.
+        """
         cutoff = time.monotonic() - REFERRAL_TTL_S
         earlier = []
         for holder, seen_at in self._by_chunk.get(digest, {}).items():
@@ -107,7 +117,7 @@ class RecentHolders:
 
 
 class ChunkExchange:
-    """Both ends of chunk requests. Callers store what they download."""
+    """Downloads single chunks from peers, and serves peers' requests. Callers store what they download."""
 
     def __init__(
         self, store: BlobStore, transport: PeerTransport, selector: PeerSelector, cluster: ClusterView
@@ -130,10 +140,13 @@ class ChunkExchange:
     # --- Downloading ---
 
     def rank(self, digest: bytes, machines: Iterable[int], *, last: Collection[int] = ()) -> list[int]:
-        """Sort the holders of a chunk, best first: storage nodes, in the same order on every machine.
+        """Sort the machines that have a chunk into the order in which to ask them.
+
+        Storage nodes come first. Rendezvous hashing gives every requester the same order among equal
+        candidates.
 
         Args:
-            last: Machines whose links are to be spared. Only those that proved unusable come after them.
+            last: Machines to avoid, to save their bandwidth. Only peers that recently failed come after them.
         """
         storage_nodes = self._cluster.storage_nodes()
 
@@ -154,7 +167,7 @@ class ChunkExchange:
 
         Yields:
             The verified chunk, or None if the attempt failed. Peers can get it from memory until the block
-            ends, so store it inside.
+            ends, so store the chunk before leaving the block.
         """
         download = self._downloads.get(digest)
         if download is None or (download.task.done() and download.task.result() is None):
@@ -177,7 +190,8 @@ class ChunkExchange:
         async with self._request_limits[holder]:
             if (stored := await asyncio.to_thread(self._store.chunk, download.digest)) is not None:
                 return stored
-            if not self._selector.is_available(holder):  # It failed while this request waited.
+            # The holder may have failed while this request was waiting for its turn.
+            if not self._selector.is_available(holder):
                 return None
             response = await self._ask(download, holder, alternative, is_direct=False)
             if isinstance(response, ChunkReferral):
@@ -226,7 +240,11 @@ class ChunkExchange:
             await cancel_and_wait(*tasks)
 
     async def _wait_until_overdue(self, peer: int, alternative: int) -> None:
-        """A workstation is checked early, because it could hold every chunk until the first check."""
+        """Return once `peer` has taken `PATIENCE` times as long as `alternative` would need for a chunk.
+
+        A peer that is not a storage node is checked sooner, because it could stall every chunk until the
+        first check.
+        """
         timeouts = self._transport.timeouts
         is_trusted = peer in self._cluster.storage_nodes()
         interval_s = timeouts.blob_stall_timeout_s if is_trusted else timeouts.transfer_slow_after_s
@@ -268,7 +286,7 @@ class ChunkExchange:
                 peer_done = response.done
                 advanced_at = time.monotonic()
                 download.report(peer_done)
-            # It may have answered at once.
+            # Limit the rate of polling, in case the peer answered immediately.
             await asyncio.sleep(asked_at + PENDING_POLL_S / 2 - time.monotonic())
         self._speeds.mark_unusable(peer)
         return None
@@ -280,7 +298,10 @@ class ChunkExchange:
     # --- Serving ---
 
     def add_holder(self, digest: bytes, machine: int) -> None:
-        """Record a machine to refer others to. A requester of one storage node needs no other."""
+        """Record that a machine has a chunk, so that later requesters can be referred to it.
+
+        One storage node does not refer requesters to another, so that case is skipped.
+        """
         if not self._is_between_storage_nodes(machine):
             self._holders.add(digest, machine)
 

@@ -106,7 +106,7 @@ class ChunkFiles:
             filesystem.remove(path.with_suffix(_QUARANTINE_SUFFIX))
 
     def quarantine(self, digest: bytes) -> None:
-        """Set a corrupt file aside until a good copy arrives, unless one just has."""
+        """Set a corrupt chunk file aside. Do nothing if a good copy has replaced it in the meantime."""
         path = chunk_path(self._folder, digest)
         with self._lock:
             if (data := self.read(digest)) is not None and chunk_hash(data) != digest:
@@ -124,7 +124,7 @@ class ChunkFiles:
         return freed
 
     def scan(self) -> list[StoredObject]:
-        """List the readable files, and correct the index, which a power cut may have left behind."""
+        """List the readable chunk files, and correct the index, which may be outdated after a power cut."""
         files = list(self._walk())
         indexed = set()
         with self._lock:

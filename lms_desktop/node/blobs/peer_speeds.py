@@ -15,12 +15,15 @@ from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 
 MEASUREMENT_TTL_S: Final = 120.0
 MAX_PROBED_PEERS: Final = 3
-"""Probes of distant peers cross the very link that is to be spared."""
+"""The most peers whose speed is measured in one search for a nearby peer.
+
+Probing a distant peer loads the same slow link that the search is meant to avoid.
+"""
 REPEATED_PROBES: Final = 3
-"""Further chances for the fastest peer, because a busy computer can look distant."""
+"""How many more times the fastest peer is measured if it seems distant, as a busy computer can."""
 PROBE_TIMEOUT_S: Final = 3.0
 ROUND_TRIPS_PER_PROBE: Final = 4
-"""A probe takes about this many, because the transport's window starts small."""
+"""About how many round trips a speed probe takes, because the transport's send window starts small."""
 _PROBES_PER_CHUNK: Final = PLAIN_CHUNK_BYTES / PROBE_BYTES
 
 
@@ -34,7 +37,7 @@ class PeerSpeeds:
     """Remembers for two minutes how many seconds a chunk would take to come from each peer.
 
     Args:
-        nearby_s: A peer is nearby if that is at most this long.
+        nearby_s: A peer counts as nearby if it could send a chunk within this many seconds.
     """
 
     def __init__(self, selector: PeerSelector, nearby_s: float) -> None:
@@ -47,11 +50,11 @@ class PeerSpeeds:
         self._record(machine, math.inf)
 
     def is_unusable(self, machine: int) -> bool:
-        """Return whether a peer was recently marked so, or did not answer a probe."""
+        """Return whether a peer recently failed to deliver a chunk in time, or to answer a speed probe."""
         return self._chunk_s(machine) == math.inf
 
     async def could_send_within(self, machine: int, chunk_s: float) -> bool:
-        """Return whether a peer could send a chunk in this time, by a new probe.
+        """Measure a peer's speed, and return whether it could send a chunk within `chunk_s` seconds.
 
         The probe is skipped if a recent one or the peer's latency already rules that out.
         """
@@ -63,7 +66,7 @@ class PeerSpeeds:
         return await self._measure(machine) < chunk_s
 
     async def find_nearby(self, machines: Sequence[int]) -> int | None:
-        """Return a nearby one of these peers, or None if there seems to be none."""
+        """Return one of these peers that is fast enough to count as nearby, or None if none is found."""
         if (known := next(filter(self._is_nearby, machines), None)) is not None:
             return known
         probed = await self._probe_until_nearby(

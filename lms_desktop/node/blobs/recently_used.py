@@ -15,7 +15,10 @@ MAX_IDS: Final = 1_000
 
 
 class RecentlyUsed:
-    """The IDs used in the last 30 days. Losing the file only delays prefetching until a sign-in."""
+    """The IDs of the courses or staff that used this computer in the last 30 days, saved in a file.
+
+    Losing the file only delays prefetching until the next sign-in.
+    """
 
     def __init__(self, path: Path, now_ms: Callable[[], int]) -> None:
         self._path = path

@@ -32,13 +32,16 @@ _log = logging.getLogger(__name__)
 
 @dataclass(slots=True)
 class Allowance:
-    """The total size in bytes that the command at log `index` declared, and was charged, for some blobs."""
+    """The total size in bytes that the command at log `index` declared for its blobs.
+
+    Quotas count the declared size, so blobs that exceed it are not downloaded.
+    """
 
     manifests: Sequence[bytes]
     index: int
     size: int
     spent: dict[bytes, int] | None = None
-    """The actual sizes of those whose manifests are stored. Loaded at the first download."""
+    """The actual size of each of the blobs whose manifest is stored. Loaded at the first download."""
 
 
 @dataclass(slots=True)
@@ -54,7 +57,7 @@ class _MissingBlob:
 
     @property
     def is_replica(self) -> bool:
-        """Whether this machine must store it as a storage node, rather than to have it at hand."""
+        """Whether this machine must store the blob as a storage node, as opposed to just caching it."""
         return bool(self.index or self.allowances)
 
 
@@ -150,8 +153,9 @@ class BlobReconciler:
     def complete_index(self, applied: int) -> int:
         """Return the log index, at most `applied`, up to which every submission is stored locally.
 
-        Other blobs, such as a workspace's files, hold it back by one entry until they are copied or count as
-        overdue. The node then shows as incomplete, but an undeliverable file cannot keep it from voting.
+        While other blobs, such as a workspace's files, are missing and not yet overdue, the result is at most
+        ``applied - 1``. The node then shows as incomplete, but an undeliverable file cannot keep it from
+        voting.
         """
         if (applied, self._store.loss_count) != self._scanned_at:  # called every second, even when idle
             self._scan()
@@ -297,7 +301,7 @@ class BlobReconciler:
             self._mark_complete(digest)
 
     async def _check_size(self, digest: bytes, allowances: Sequence[Allowance]) -> None:
-        """Raise `InvalidBlobError` unless some command that refers to the blob declared enough for it."""
+        """Raise `InvalidBlobError` unless the blob fits in the size that some command declared for it."""
         size = Manifest.decode(await self._swarm.fetch_manifest(digest, self._sources)).total_size
         for allowance in allowances:
             if allowance.spent is None:

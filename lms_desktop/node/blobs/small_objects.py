@@ -18,7 +18,10 @@ from lms_desktop.node.storage.salvage import finish_salvage, salvage
 
 DATABASE_FILE: Final = "small.db"
 MAX_SMALL_BYTES: Final = 64 * 1024
-"""SQLite is faster than files up to about 100 kB (https://www.sqlite.org/intern-v-extern-blob.html)."""
+"""The largest chunk that is stored in SQLite instead of in a file.
+
+SQLite is faster than files up to about 100 kB (https://www.sqlite.org/intern-v-extern-blob.html).
+"""
 TOUCH_INTERVAL_S: Final = 3_600
 """Storing an object again within this time costs no write."""
 _VERSION_1: Final = """

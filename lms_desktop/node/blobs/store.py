@@ -36,7 +36,10 @@ GC_GRACE_PERIOD_S = 30 * 86400
 DEFAULT_QUOTA_BYTES = 200 * 10**9
 DEFAULT_RESERVE_BYTES = 500 * 10**6
 ESSENTIAL_RESERVE_SHARE = 0.2
-"""The part of the reserve that large chunks of users' work leave free, so that exams can still be taken."""
+"""The fraction of the disk reserve that large chunks of users' work must leave free.
+
+Exams can then still be taken on a nearly full disk.
+"""
 SMALL_RESERVE_SHARE = 0.02
 """The part of the reserve that small objects leave free for the ledger, the outbox and autosaves."""
 _MAX_UNREADABLE = 100_000
@@ -127,7 +130,10 @@ class BlobStore:
         return shutil.disk_usage(self._folder).free
 
     def spare_bytes(self) -> int:
-        """Like `free_bytes`, but negative by as much as the quota is exceeded or the reserve is in use."""
+        """Return how many more bytes fit in the store.
+
+        The result is negative if the store exceeds its quota or the disk reserve is in use.
+        """
         return min(self._quota - self.used_bytes, self.disk_free_bytes() - self._reserve)
 
     def free_bytes(self) -> int:
@@ -203,7 +209,7 @@ class BlobStore:
         ]
 
     def inventory(self, digests: Collection[bytes]) -> dict[bytes, dict[bytes, int]]:
-        """Map those of the manifests that are stored, oldest first, to their stored chunks' sizes by hash."""
+        """Return {manifest hash: {chunk hash: size}} for the stored parts of these blobs, oldest first."""
         with self._reporting_errors():
             small = {stored.digest: stored.size for stored in self._small.listing()}
         inventory: dict[bytes, dict[bytes, int]] = {}
@@ -400,5 +406,8 @@ class BlobStore:
 
 
 def _is_intact(digest: bytes, data: bytes) -> bool:
-    """Accept either kind of object, so that naming a chunk as a manifest does not look like corruption."""
+    """Return whether `data` hashes to `digest` as either a chunk or a manifest.
+
+    Both are accepted, so that asking for a chunk as if it were a manifest does not look like corruption.
+    """
     return digest in (chunk_hash(data), manifest_hash(data))

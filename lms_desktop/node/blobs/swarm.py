@@ -71,7 +71,7 @@ class Transfer:
         self.task = create_task(self)
 
     def offer(self, author: int) -> None:
-        """Add the machine that uploads the blob as a source, which must wait for its turn.
+        """Register the machine that is uploading this blob as a source, to be used when its turn comes.
 
         The offer lapses unless it is repeated, so a cancelled upload stops using its author's link.
         """
@@ -79,12 +79,15 @@ class Transfer:
 
     @property
     def done_bytes(self) -> int:
-        """The progress to show."""
+        """The bytes downloaded so far, including those of chunks that are still arriving."""
         return self.stored_bytes + self.arriving_bytes
 
     @property
     def authors(self) -> set[int]:
-        """The machines whose offers are current. Those that hold a handed-off copy may upload it too."""
+        """The machines that have recently offered to upload this blob.
+
+        Besides the author's machine, these can be peers that hold a hinted-handoff copy.
+        """
         since = time.monotonic() - OFFER_TTL_S
         return {author for author, offered_at in self.offered_at.items() if offered_at > since}
 
@@ -243,7 +246,10 @@ class Swarm:
         raise _unavailable_error()
 
     def _likely_holders(self, ranked: list[int]) -> list[int]:
-        """Keep a slow storage node from being abandoned for a nearby peer, which may not have the chunk."""
+        """Return the ranked peers, but only the storage nodes among them if a storage node ranks first.
+
+        A slow storage node is then not abandoned for a nearby peer, which may not have the chunk.
+        """
         storage_nodes = self.cluster.storage_nodes()
         if ranked[0] not in storage_nodes:
             return ranked
@@ -408,7 +414,10 @@ class _Download:
                 self._downloads[position] = asyncio.create_task(self._download(manifest, position, ranked))
 
     def _expects_better_holder(self) -> bool:
-        """Return whether to wait a moment for the storage nodes' first bitmaps, so as to rank them all."""
+        """Return whether to wait briefly for the remaining storage nodes to say which chunks they have.
+
+        The best source for each chunk can then be chosen from all of them.
+        """
         unanswered = self._bitmap_requests.keys() - self._bitmaps.keys()
         return time.monotonic() - self._first_bitmap_at < RETRY_DELAY_S and not unanswered.isdisjoint(
             self._swarm.cluster.storage_nodes()
@@ -424,7 +433,8 @@ class _Download:
 
     async def _download(self, manifest: Manifest, position: int, holders: list[int]) -> None:
         digest = manifest.hashes[position]
-        for machine in holders:  # Those in the author's room can then get it from the author.
+        # With these referrals, machines in the author's room can get the chunk from the author.
+        for machine in holders:
             self._swarm.chunks.add_holder(digest, machine)
         slot = self._swarm._prefetch_slot() if self._transfer.is_prefetch else contextlib.nullcontext()
         async with slot, self._swarm.chunks.download(digest, holders) as data:

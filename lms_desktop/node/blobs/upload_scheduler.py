@@ -1,4 +1,4 @@
-"""Decides which authors a storage node downloads from at the same time.
+"""Decides how many machines (authors) may upload blobs to a storage node at the same time.
 
 Authors who share a link finish sooner on average if they take turns, but those on separate links lose by
 waiting. A node cannot see the links, so it experiments: it admits more authors, in order of arrival, for as
@@ -12,9 +12,12 @@ from typing import Final
 MAX_WAIT_S: Final = 15.0
 INTERVAL_S: Final = 1.0
 SIGNIFICANT_CHANGE: Final = 1.5
-"""The factor by which throughput must rise or fall to show that the link is not the limit."""
+"""The factor by which throughput must rise or fall for the scheduler to admit more uploads.
+
+A smaller change suggests that the link is saturated.
+"""
 MIN_BYTES_PER_S: Final = 100_000
-"""Below this throughput, the admitted uploads do not keep others waiting."""
+"""If the running uploads together are slower than this, more uploads are admitted."""
 SMALL_BLOB_BYTES: Final = 256 * 1024
 """A blob of up to this size does not queue."""
 
@@ -28,7 +31,7 @@ class Turn:
 
 
 class UploadScheduler:
-    """Admits uploads. It does no I/O, and times are monotonic seconds."""
+    """Decides when each queued upload may start. It does no I/O, and times are monotonic seconds."""
 
     def __init__(self) -> None:
         self._turns: list[Turn] = []

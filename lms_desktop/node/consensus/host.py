@@ -293,7 +293,7 @@ class RaftHost:
         self.step(ReadIndex(context))
 
     async def commit_for_reader(self) -> None:
-        """Return once other connections can see everything that is applied now.
+        """Wait until other SQLite connections can see all the entries that have been applied so far.
 
         While more entries are in flight, it first waits for the next batch's fsync instead of adding one.
         """

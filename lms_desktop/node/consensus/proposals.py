@@ -31,12 +31,18 @@ LOCAL_SENDER = 0
 """The queue key for commands that originate on this machine."""
 ClientSessionKey = tuple[int, bytes]
 QUOTA_BYTES: Final = 16 << 20
-"""Both the burst size and the daily refill. An import of 2,000 people takes less than 1 MiB."""
+"""How many bytes each signer may add to the log in a burst, and per day.
+
+An import of 2,000 people takes less than 1 MiB.
+"""
 DAY_S: Final = 86_400
 SLICE_S: Final = 0.005
 MAX_QUEUED: Final = 4096
 MAX_QUEUED_BYTES: Final = 4 << 20
-"""Per machine. The excess is dropped, and the sender's outbox retries it."""
+"""The most bytes of commands that the leader queues per machine.
+
+The excess is dropped, and the sender's outbox retries it.
+"""
 MAX_IN_FLIGHT: Final = 1024
 """Uncommitted proposals per machine: a quarter of what the leader accepts in all."""
 _log = logging.getLogger(__name__)

@@ -34,7 +34,10 @@ MAX_CLOCK_SKEW_MS = 30_000
 """A node that is further than this from the voters' median neither checks timestamps nor leads."""
 
 MAX_CLOCK_LAG_MS = MAX_FUTURE_MS + MAX_CLOCK_SKEW_MS
-"""A clock that is further behind cluster time is wrong, since no leader could advance it that much."""
+"""How far a clock may be behind cluster time before it counts as wrong.
+
+No leader could have advanced cluster time further than this beyond the true time.
+"""
 
 CLOCK_SAMPLE_TTL_MS = 10_000
 
@@ -217,7 +220,7 @@ def check_clock_entries(
 
     An entry that the leader reports as committed is accepted once another voter has applied it, and deferred
     until then. Entries from earlier terms are accepted, because a new leader cannot withdraw them. The ledger
-    limits their effect (see `ledger.clock`).
+    limits their effect (see `ledger.clock_correction`).
     """
     for offset, entry in enumerate(entries):
         if entry.type != EntryType.CLOCK or entry.term < append.term:
@@ -235,9 +238,11 @@ def check_clock_entries(
 def check_erased_entries(
     entries: Sequence[Entry], commit: int, peer_applied: int | None = None
 ) -> Cutoff | None:
-    """Find the first tombstone that no later committed purge could account for.
+    """Find the first erased entry (tombstone) from the leader that no committed purge could explain.
 
-    A tombstone that no other voter has applied past is deferred, not rejected, because gossip lags.
+    A purge always follows the entry that it erases, so a tombstone at or beyond the commit index is invalid.
+    If no other voter has reported applying a later entry, the tombstone is only deferred, because such
+    reports lag.
     """
     for offset, entry in enumerate(entries):
         if not is_erased(entry.payload) or entry.type != EntryType.COMMAND:
@@ -398,7 +403,9 @@ class ClockMonitor:
         return self.is_in_sync != was_in_sync
 
     def last_offset_ms(self) -> int:
-        """Return the last measured `cluster_offset_ms`, even if the voters are now switched off.
+        """Return the last measured offset of the voters' clocks from the local clock, in ms.
+
+        It remains valid while the voters are switched off.
 
         The offset is dropped if the local clock has been set since.
         """

@@ -1,4 +1,7 @@
-"""When each paired browser was last connected. Only the gateway's node knows, so the log does not grow."""
+"""Records when each student's paired browser last connected.
+
+The times are kept in a file on the gateway's node, so that connections do not add entries to the log.
+"""
 
 import asyncio
 import contextlib
@@ -22,7 +25,10 @@ log = logging.getLogger(__name__)
 
 
 class DeviceUseService:
-    """Serves `RecordDeviceUse` and `GetDeviceUse`. Each save drops the devices whose grants have ended."""
+    """Records and reports when each paired browser last connected (`RecordDeviceUse`, `GetDeviceUse`).
+
+    Each save forgets the browsers that are no longer paired.
+    """
 
     def __init__(self, folder: Path, host: RaftHost, server: LocalServer) -> None:
         self._path = folder / FILE

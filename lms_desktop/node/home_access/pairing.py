@@ -1,4 +1,8 @@
-"""Relays pairing offers to the gateway's node, which holds them in memory and hands each over once."""
+"""Relays pairing offers to the gateway's node, which holds them in memory and hands each over once.
+
+An offer contains a new device secret for a student, encrypted with a one-time code. The first browser that
+presents the code receives the secret.
+"""
 
 import asyncio
 from dataclasses import dataclass
@@ -23,7 +27,10 @@ _POLL_INTERVAL_S: Final = 0.1
 
 @dataclass(slots=True)
 class _HeldOffer:
-    """An offer until event loop time `deadline`. `recipient` is set once it has been handed over."""
+    """A pairing offer that is kept until the event loop time `deadline`.
+
+    `recipient` is set once a browser has claimed the offer.
+    """
 
     offer: PairingOffer
     grant: Envelope
@@ -32,7 +39,10 @@ class _HeldOffer:
 
 
 class PairingService:
-    """Serves `protocol.pairing`. It holds at most one offer per student, and a restart forgets them all."""
+    """Handles the requests that pair a student's browser (`protocol.pairing`).
+
+    It keeps at most one offer per student, in memory, so a restart forgets them all.
+    """
 
     def __init__(
         self, cluster_id: bytes, host: RaftHost, server: LocalServer, proposals: ProposalRouter
@@ -105,7 +115,10 @@ class PairingService:
         )
 
     async def _commit(self, grant: Envelope) -> None:
-        """Propose the grant directly. In the outbox, it could commit long after the browser had given up."""
+        """Propose the command that grants a device access, and wait for its outcome. Raises `PeerError`.
+
+        The command bypasses the outbox, from which it could commit long after the browser had given up.
+        """
         timeouts = self._host.timeouts
         retry_at = self._now()
         deadline = retry_at + timeouts.pairing_timeout_s

@@ -23,7 +23,10 @@ from lms_desktop.wire import WireError
 
 STORAGE_INTERVAL_MS: Final = 5_000
 FALLBACK_INTERVAL_MS: Final = 60_000
-"""For replicas that are not storage nodes. They hold what was saved while the storage nodes were off."""
+"""The interval between repair rounds with replicas that are not storage nodes.
+
+Such replicas hold the values that were saved while the storage nodes were off.
+"""
 REQUEST_TIMEOUT_S: Final = 3.0
 MAX_PAGES_PER_ROUND: Final = 200
 MAX_MISSING: Final = 20_000
@@ -50,7 +53,7 @@ class _Peer:
 
 
 class ValueRepair:
-    """Runs one round at a time per peer, so that a slow peer delays no other.
+    """Copies missing values from peers. Each peer has its own rounds, so a slow peer delays no other.
 
     Args:
         replicas: Returns the machines that values are pushed to.
@@ -73,7 +76,10 @@ class ValueRepair:
 
     @property
     def is_compared(self) -> bool:
-        """Whether every online storage node, and at least one since this boot, has been gone through."""
+        """Whether this node has compared its values with every other storage node that is online.
+
+        If there are other storage nodes, at least one must have been compared since this boot.
+        """
         others = self._other_storage_nodes()
         compared = {machine for machine, peer in self._peers.items() if peer.is_compared} & others
         return not others or (
@@ -99,9 +105,13 @@ class ValueRepair:
                     self._start(machine, peer)
 
     async def catch_up(self, timeout_s: float) -> None:
-        """Run a new round with every peer, even if this is no storage node. Rounds outlast the timeout."""
+        """Copy missing values from every peer now, even if this machine is not a storage node.
+
+        After `timeout_s` the call returns, and unfinished rounds continue in the background.
+        """
         running = {peer.task for peer in self._peers.values() if peer.task}
-        if running:  # They may have passed the end of the feed already.
+        # A running round may already have read the end of its feed, so wait for it and start another.
+        if running:
             await asyncio.wait(running, timeout=timeout_s / 2)
         if rounds := {self._start(machine, peer) for machine, peer in self._update_peers().items()}:
             await asyncio.wait(rounds, timeout=timeout_s / 2)

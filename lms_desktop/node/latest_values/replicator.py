@@ -29,12 +29,16 @@ PRIMARY_REPLICAS: Final = 3
 FALLBACK_DELAY_S: Final = 0.4
 REQUEST_TIMEOUT_S: Final = 3.0
 BACKOFF_TICKS: Final = 60
-"""After this many ticks, a machine that rejects a value's signature gets it only once in as many."""
+"""Slows down retries to a machine that rejects a value's signature.
+
+Once a value has been pending for this many ticks (seconds), it is resent to such a machine only once in this
+many ticks.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class ValueReplication:
-    """The progress of one value.
+    """The progress of copying one value to its replicas.
 
     Attributes:
         written_ms: When it was written, by the monotonic clock.
@@ -93,7 +97,7 @@ class ValueReplicator:
         return replication
 
     async def wait(self, replication: ValueReplication, timeout_s: float) -> ValueAck:
-        """Wait for a value to settle, and return its state even on timeout."""
+        """Wait until a value is durable or superseded. Return its replication state, even on timeout."""
         fallback = asyncio.get_running_loop().call_later(FALLBACK_DELAY_S, self._fall_back, replication)
         try:
             with contextlib.suppress(TimeoutError):

@@ -47,7 +47,7 @@ BLOB_WAIT_S: Final = 1.0
 SWEEP_INTERVAL_S: Final = 600.0
 MAX_REPAIR_DOWNLOADS: Final = 4
 SPARE_COPY_RETENTION_MS: Final = 14 * DAY
-"""How long a machine that is no primary replica keeps a copy of work that all primary replicas have."""
+"""How long a fallback replica keeps its spare copy of work that all the primary replicas have."""
 _QUOTA: Final = ValueQuota()
 _REFUSALS: Final = {
     PutStatus.SUPERSEDED: N_("A newer version was saved on another computer. Continue there, or reopen it."),
@@ -61,7 +61,7 @@ _log = logging.getLogger(__name__)
 
 
 class LatestValueService:
-    """The node's part of the store. Create it on the event loop.
+    """Stores, replicates and serves this node's autosaves and presence. Create it on the event loop.
 
     Args:
         referenced: Returns all manifests still in use on this machine, or None if that is not known yet.
@@ -118,7 +118,8 @@ class LatestValueService:
     def complete_index(self, applied: int) -> int:
         """Return the highest log index up to which this machine may report that it stores everything.
 
-        A value that cannot be copied holds it back by only one entry. That shows on the Computers page, but
+        The result is 0 until the values have been compared with the other storage nodes. After that, a value
+        that cannot be copied lowers the result only to ``applied - 1``. That shows on the Computers page, but
         does not let one student's undeliverable file keep a storage node from ever voting.
         """
         return max(0, applied - bool(self._repair.missing)) if self._repair.is_compared else 0
@@ -189,7 +190,12 @@ class LatestValueService:
         return max(self._repair.missing, int(not self._repair.is_compared))
 
     async def _copy(self, value: LatestValue, times: ValueTimes, source: int) -> bool:
-        """Store a value for `ValueRepair`. Only a storage node can vouch for its arrival or a former key."""
+        """Store a value that `ValueRepair` fetched from `source`. Return False if it must be retried.
+
+        Only a storage node is trusted about when a value arrived, and about a value signed with a replaced
+        key. From any other source, the value counts as arriving now, and one with a replaced key is
+        quarantined.
+        """
         ledger = self._host.ledger
         if self._is_obsolete(value, times):
             return True
@@ -217,7 +223,10 @@ class LatestValueService:
         return is_erased(db, info) or has_expired(db, info, self._host.retention)
 
     def _former_keys(self, author: int) -> list[bytes]:
-        """Return the keys that an active person has replaced. Rules version 1 just refuses them."""
+        """Return the earlier signing keys of an active person.
+
+        The list is empty under rules version 1, which refuses values that are signed with such keys.
+        """
         db = self._host.ledger.db
         keys = [row.signing for row in list_signing_keys_of(db, (author,))]
         if len(keys) < 2:
@@ -239,7 +248,7 @@ class LatestValueService:
         source: int,
         download: Callable[[LatestValue, int], Awaitable[bool]],
     ) -> PutStatus:
-        """Keep a value that arrives after a key reset apart, for its author to review.
+        """Store a value that is signed with a replaced key separately, for its author to review.
 
         Nobody can tell whether it was saved before the reset, or afterwards with the stolen old passphrase.
         """
@@ -310,7 +319,11 @@ class LatestValueService:
                     await self._purged.wait()
 
     def _replicate(self, value: LatestValue, age_ms: int) -> None:
-        """Work is sent as new, because version 0.1.0 refuses it once its time to live has passed."""
+        """Start replicating a value that was written `age_ms` ago.
+
+        Work that must never expire is sent with an age of 0, because nodes of version 0.1.0 refuse any value
+        whose time to live has passed.
+        """
         self._replicator.add(value, 0 if value.ttl_s == KEEP_TTL_S else age_ms)
 
     async def _sweep(self) -> None:
@@ -345,7 +358,10 @@ class LatestValueService:
             )
 
     async def _hand_over(self, spare: Sequence[ValueInfo]) -> None:
-        """Delete the spare copies that the primary replicas have confirmed, and offer them the others."""
+        """Delete this machine's spare copies of values that the primary replicas have confirmed storing.
+
+        The remaining values are sent to those replicas, so that a later call can delete them.
+        """
         confirmed = [
             info
             for info in spare

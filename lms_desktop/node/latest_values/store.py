@@ -140,7 +140,10 @@ def read_snapshot(folder: Path, cluster_id: bytes) -> Iterator[TimedValue]:
 
 
 def _merge_times(ours: ValueTimes, theirs: ValueTimes) -> ValueTimes:
-    """Prefer the earlier witness: a machine that was off receives values late and in any order."""
+    """Merge two machines' times for one value, preferring the machine that received it first.
+
+    A machine that was switched off receives values late and in any order.
+    """
     if abs(ours.received - theirs.received) > ARRIVAL_TOLERANCE_MS:
         return replace(theirs, written=ours.written) if theirs.received < ours.received else ours
     return ours if ours.followed is not None else replace(ours, followed=theirs.followed)
@@ -183,7 +186,8 @@ class ValueStore:
             public_keys: One of them must have signed it.
             times: By the local clock. By default it was written and received now.
             is_local: It was written on this machine, which is responsible for replicating it.
-            is_witnessed: It is no new arrival: `times` come from a storage node or a backup.
+            is_witnessed: `times` come from a storage node or a backup, so the value does not count as
+                arriving now.
         """
         times = times or ValueTimes(self._now_ms(), self._now_ms())
         result: asyncio.Future[PutStatus] = asyncio.get_running_loop().create_future()
@@ -197,11 +201,15 @@ class ValueStore:
         return await self._run(self._read, request)
 
     async def changes(self, after: ChangeCursor) -> ValueChanges:
-        """Answer `ListValueChanges`."""
+        """Return a page of the values stored since the cursor `after`, without their content."""
         return await self._run(lambda _db: self._changes(after))
 
     async def lacking(self, changes: Sequence[ValueChange], *, is_witness: bool) -> list[ValueKey]:
-        """Return the keys for which a peer has a higher version or, if it `is_witness`, better times."""
+        """Return the keys to fetch from a peer, given its list of changes.
+
+        These are the values that are missing or older here. If the peer `is_witness`, meaning that its times
+        are trusted, quiz autosaves whose arrival times it can correct are included too.
+        """
         now = self._now_ms()
 
         def is_lacking(change: ValueChange) -> bool:
@@ -217,7 +225,7 @@ class ValueStore:
         return await self._run(lambda _db: [change.key for change in changes if is_lacking(change)])
 
     async def fetch(self, keys: Sequence[ValueKey]) -> tuple[TimedValue | None, ...]:
-        """Answer `FetchValues`."""
+        """Return the values and ages of as many of the first keys as fit in a batch (see `FetchValues`)."""
         return await self._run(self._fetch, keys)
 
     async def local_values(self) -> list[tuple[LatestValue, ValueTimes]]:
@@ -376,9 +384,10 @@ class ValueStore:
     def _mark_followed(
         self, db: sqlite3.Connection, latest: ValueInfo, authors_values: Collection[ValueInfo]
     ) -> None:
-        """Note on an attempt's earlier saves when `latest` followed them.
+        """Record the arrival time of `latest` on the author's other autosaves of the same quiz attempt.
 
-        The author can overwrite `latest` itself after an exam has ended.
+        The time is stored with the earlier saves, because the author could overwrite `latest` itself after an
+        exam has ended.
         """
         for other in authors_values:
             is_sibling = other.attempt == latest.attempt and other.key[:2] == latest.key[:2]

@@ -17,9 +17,15 @@ from lms_desktop.school.machines import lifecycle
 from lms_desktop.wire import Count, Record, WireError, decode
 
 MAX_UNNOTICED_MS: Final = 7 * DAY
-"""How long fast clocks may go unnoticed. The size of their error applies instead if it is larger."""
+"""How long the clocks may have been fast for a correction of cluster time to still be accepted.
+
+If the clocks' error is larger than this, the error is used as the limit instead.
+"""
 EARLIEST_PLAUSIBLE_MS: Final = 1_767_225_600_000
-"""2026-01-01, before this program existed. A clock with a flat battery resets to years earlier."""
+"""The earliest time that a correct clock can show: 2026-01-01, before this program existed.
+
+A clock with a flat battery resets to years earlier.
+"""
 
 
 class ClockCorrection(Record):

@@ -194,7 +194,8 @@ def erasure_flags(db: sqlite3.Connection, lo: int, hi: int) -> dict[int, bool]:
 def erased_command_ids(db: sqlite3.Connection, waiting: Iterable[Envelope]) -> set[CommandKey]:
     """Return (author, client session, sequence number) of every erased command that consumed its ID.
 
-    A former key consumes no ID and can name any. Its commands are recognised among `waiting` by their hashes.
+    A command that is signed with a replaced key consumes no ID, and could claim any ID. Such an erased
+    command is included only if its hash matches one of the `waiting` envelopes.
     """
     rows = db.execute(
         "SELECT l.author, l.client_session, v.seq FROM ledger_outcomes v"

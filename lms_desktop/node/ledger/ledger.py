@@ -407,7 +407,10 @@ class Ledger(LedgerView):
     def _try_record_rejection(
         self, kind: int, body: bytes, context: rules.CommandContext, result: ApplyResult
     ) -> ApplyResult:
-        """Like `record_rejection`, but a crash, which is deterministic, leaves the tables unchanged."""
+        """Record a rejected command with `record_rejection`, leaving the tables unchanged if that crashes.
+
+        Such a crash is deterministic, so every node reaches the same state.
+        """
         is_repeat = self._is_repeat(context)
         self._db.execute("SAVEPOINT ledger_rejection")
         try:
@@ -443,7 +446,10 @@ class Ledger(LedgerView):
     def _apply_guarded(
         self, entry: Entry, parsed: ParsedCommand, envelope: Envelope, context: rules.CommandContext
     ) -> EntryOutcome | None:
-        """Like `_apply_rules`, but record a crash, which is deterministic, as a no-op."""
+        """Apply a command like `_apply_rules`, but record it as a no-op if its rule crashes.
+
+        Such a crash is deterministic, so every node reaches the same state.
+        """
         self._db.execute("SAVEPOINT ledger_command")
         try:
             return self._apply_rules(entry, parsed, envelope, context)
@@ -477,7 +483,10 @@ class Ledger(LedgerView):
 
     @property
     def is_scanning_for_purge(self) -> bool:
-        """Whether unscanned entries may unblock `blocked_index`, so `apply` should be retried at once."""
+        """Whether later entries have yet to be searched for the purge that `blocked_index` is waiting for.
+
+        If so, the caller should retry `apply` immediately.
+        """
         return self._lookahead.has_unscanned and not self.old_entries.missing
 
     def _is_purged(self, entry: Entry, erased: ErasedPayload) -> bool:
@@ -485,7 +494,11 @@ class Ledger(LedgerView):
         return is_erasable(erased.kind) and self._lookahead.is_purged(entry.index, erased)
 
     def _author_kind(self, number: int) -> PrincipalKind:
-        """Treat an unknown author as a person, since they could become one before their purge."""
+        """Return the kind of principal that signed a purge which has not been applied yet.
+
+        An unknown author counts as a person, because their account may be created before that purge is
+        applied.
+        """
         author = self._authors.find(number)
         return PrincipalKind.PERSON if author is None else author.kind
 

@@ -141,7 +141,10 @@ class SignatureVerifier:
         return parsed
 
     def _evict(self) -> None:
-        """Evict unprepared payloads, and prepared ones too if they fill over half of the cache."""
+        """Shrink the cache by dropping the payloads that were never queued for verification.
+
+        If the remaining payloads still fill over half of the cache, they are dropped too.
+        """
         prepared = {payload: parsed for payload, parsed in self._cache.items() if parsed.lock is not None}
         size = sum(map(len, prepared))
         if 2 * len(prepared) > MAX_CACHED_PAYLOADS or 2 * size > MAX_CACHED_BYTES:

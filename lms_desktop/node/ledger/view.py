@@ -183,7 +183,7 @@ class LedgerView:
         return int(result.code)
 
     def keeps_rejected(self, envelope: Envelope, now: int) -> bool:
-        """Return whether a submission was kept for staff when it was rejected, or would be at `now`.
+        """Return whether the ledger keeps a rejected submission for staff to review, or would at `now`.
 
         Storage nodes must then store its blob. It may be signed with a former key.
         """

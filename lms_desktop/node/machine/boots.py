@@ -28,7 +28,7 @@ REPEATED_ROLLBACK_THRESHOLD: Final = 3
 """Consecutive rollbacks after which a machine is assumed to be reset on every reboot."""
 MAX_BOOT: Final = 1 << 47
 MAX_BOOT_JUMP: Final = 1 << 16
-"""The most that the boot counter advances on the voters' report.
+"""The most by which a machine raises its boot counter when voters report a higher one.
 
 No real disk is this many boots behind, and without a limit a malicious voter could exhaust the counter and
 lock the machine out permanently.

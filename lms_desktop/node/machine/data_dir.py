@@ -85,7 +85,10 @@ class DataDirectory:
 
 
 def adjust_ballast(folder: Path) -> None:
-    """Set space aside while there is plenty, and release it if the disk is too full for the node to start."""
+    """Create or delete the ballast file, which reserves enough disk space for the node to start.
+
+    The file is created while there is plenty of space, and deleted when the disk is nearly full.
+    """
     path = folder / BALLAST_FILE
     with contextlib.suppress(OSError):
         free = shutil.disk_usage(folder).free

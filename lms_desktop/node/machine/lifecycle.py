@@ -16,7 +16,7 @@ from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import RequestRejectedError
 
 RESTART_DELAY_S: Final = 0.2
-"""Gives the app time to receive its response before the connection closes."""
+"""The delay before a restart, so that the app receives its response before the connection closes."""
 ALREADY_MEMBER_MESSAGE: Final = translatable("This computer already belongs to a school")
 ALREADY_MEMBER_HINT: Final = translatable(
     "To set up another school, use a different computer or data folder."
@@ -61,7 +61,7 @@ class MachineState(Enum):
         translatable("This computer is being reset"),
         translatable("Try again in a minute."),
     )
-    """Its data or identity has been archived, and the node is about to reopen the data directory."""
+    """The machine's data or identity has been archived, and the node is about to restart."""
 
     message: Text
     hint: Text

@@ -17,9 +17,12 @@ from lms_desktop.system import filesystem
 
 FILE_NAME: Final = "clock.json"
 MAX_STEP_MS: Final = 7 * DAY
-"""Two consecutive readings that are further apart, in either direction, are a jump."""
+"""The clock counts as having jumped if two consecutive readings differ by more than this, either way."""
 MAX_RESTARTED_PERIOD_MS: Final = 30 * DAY
-"""Longer periods restart only with this length, so that they can end between two holidays."""
+"""The longest that a jump of the clock postpones a deletion.
+
+Every long holiday looks like a jump, so a longer retention period that restarted in full might never end.
+"""
 SAVE_INTERVAL_MS: Final = 3_600_000
 
 
@@ -36,13 +39,16 @@ class RetentionClock:
             self._jumped_ms, self._seen_ms = times
 
     def is_steady_for(self, period_ms: int) -> bool:
-        """Return whether the clock has run without a jump for a retention period."""
+        """Return whether the clock has not jumped for `period_ms`, capped at `MAX_RESTARTED_PERIOD_MS`."""
         now = self._clock.utc_ms()
         has_jumped = abs(now - self._seen_ms) > MAX_STEP_MS
         return not has_jumped and now - self._jumped_ms >= min(period_ms, MAX_RESTARTED_PERIOD_MS)
 
     def has_elapsed(self, period_ms: int, since_ms: int) -> bool:
-        """Return whether a period has passed since a reading of the local clock, right or wrong."""
+        """Return whether `period_ms` has passed since the local time `since_ms`, without a recent jump.
+
+        `since_ms` may come from a wrong clock, so a time that far in the future counts too.
+        """
         return self.is_steady_for(period_ms) and abs(self._clock.utc_ms() - since_ms) >= period_ms
 
     def tick(self) -> None:

@@ -24,7 +24,10 @@ _CHOOSE_ANOTHER: Final = translatable(
 
 
 def require_volume_of(data_dir: Path) -> None:
-    """Call `require_volume` if `data_dir` is the data folder on this computer's unfrozen volume."""
+    """Check that the volume of `data_dir` is usable, if this computer's system disk is reset at boot.
+
+    For any other data folder, do nothing. Raises like `require_volume`.
+    """
     if config.is_on_unfrozen_volume(data_dir):
         require_volume(data_dir.absolute().parent)
 
@@ -39,7 +42,7 @@ def require_volume(volume: Path, partitions: Iterable[Partition] | None = None) 
         partitions: The mounted file systems. Defaults to those reported by psutil.
 
     Raises:
-        VolumeMissingError: It is not mounted. It may be later.
+        VolumeMissingError: The volume is not mounted, although it may be mounted later.
         UnsuitableVolumeError: It is reset at boot, is on the network, or cannot keep the keys private.
     """
     mounted = list(psutil.disk_partitions(all=True) if partitions is None else partitions)

@@ -1,4 +1,7 @@
-"""How a frozen computer, whose data folder is on an unfrozen volume, finds its provisioning file.
+"""Finds the provisioning file with which a frozen computer joins the school.
+
+A frozen computer's system disk is reset at every reboot, so its data folder is on a separate, unfrozen
+volume.
 
 The file is in the standard data folder, which is part of the disk image. It is never deleted from there, so
 every clone of the image, and a computer whose volume was wiped, can join with it while its token is valid.
@@ -49,7 +52,10 @@ def find_member_provisioning(
 
 
 def reject_guest_file(provisioning: Provisioning) -> None:
-    """Raise `NodeConfigError` for a guest's file, with which the computer would rejoin at every boot."""
+    """Raise `NodeConfigError` if a provisioning file is meant for guest computers.
+
+    With such a file, a computer that keeps its data would still join as a new machine at every boot.
+    """
     if provisioning.guest:
         raise NodeConfigError(
             translatable("This computer keeps its data, but the provisioning file is for guest computers"),

@@ -16,7 +16,10 @@ from lms_desktop.system import filesystem
 
 GUEST_FILE = "guest.json"
 MIN_REJOIN_INTERVAL_MS = 600_000
-"""Stops two guests with the same hardware ID from filling the log by retiring each other in turn."""
+"""The minimum time between two joins of a guest.
+
+Without it, two guests with the same hardware ID would fill the log by retiring each other in turn.
+"""
 RENEW_BEFORE_EXPIRY_MS = 3_600_000
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _BOOT_TIME_TOLERANCE_S = 120

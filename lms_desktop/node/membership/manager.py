@@ -33,12 +33,15 @@ from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import random_bytes
 
 REFRESH_TICKS = 30
-"""The allow list is also rebuilt periodically, because join tokens expire."""
+"""Seconds between periodic rebuilds of the allow list, which are needed because join tokens expire."""
 MAX_LAG_ENTRIES = 250
-"""A machine within this many entries can catch up while its promotion commits."""
+"""How many entries a machine may lag and still count as having a recent log.
+
+It can then catch up while its promotion commits.
+"""
 RAFT_LIVENESS_TIMEOUT_MS = 2_000
 GOSSIP_LIVENESS_TIMEOUT_MS = 3_000
-"""For machines outside the Raft configuration, which gossip once a second."""
+"""How long a machine outside the Raft configuration may be silent and still count as alive."""
 REPLACE_AFTER_MS = 600_000
 STABILIZATION_TICKS = 10
 """Seconds that a storage node must be continuously alive before it can replace a lost voter."""

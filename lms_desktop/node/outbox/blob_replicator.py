@@ -59,13 +59,16 @@ REJECTED = "rejected"
 BAD_SIGNATURE = "bad_signature"
 POLL_INTERVAL_S = 0.25
 LONG_POLL_S = 1.0
-"""How long a storage node holds a `StoreBlob` for a running transfer. Each repeats the whole command."""
+"""How long a storage node delays its reply to `StoreBlob` while the transfer is running.
+
+The delay saves traffic, because each poll repeats the whole command.
+"""
 CONGESTED_POLL_S = 3.0
 MIN_GAIN_PER_POLL_BYTE = 10
-"""Polls slow down while a transfer advances by less than this many times their own size."""
+"""Polling slows down while a transfer gains fewer than this many bytes for each byte of a poll request."""
 REQUEST_TIMEOUT_S = 5.0
 PUSH_TIMEOUT_S = 20.0
-"""For the storage node to answer once it has a pushed chunk, which it must write to disk first."""
+"""How long a storage node has to answer after it receives a pushed chunk, which it must first store."""
 RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 REJECTED_RETRY_DELAY_S = 30.0
 MAX_CONCURRENT_UPLOADS = 32
@@ -156,7 +159,7 @@ class BlobReplicator:
 
     @property
     def must_push(self) -> bool:
-        """Whether this node's blobs are of no use to others until it has pushed them to a storage node."""
+        """Whether this node must push its blobs to a storage node, because peers cannot connect to it."""
         is_reachable = self._transport.was_reached and self._transport.is_reachable
         return not is_reachable and not self._ledger.is_storage_node(self._machine)
 
@@ -213,7 +216,10 @@ class BlobReplicator:
         return tuple(space for space in results if space is not None)
 
     async def receipt(self, key: CommandKey) -> tuple[bytes, bool] | None:
-        """Like `ReceiptService.receipt`, but first add attestations of storage nodes that joined later."""
+        """Return a submission's receipt, after adding the attestations of storage nodes that joined later.
+
+        See `ReceiptService.receipt`.
+        """
         stored = await self._receipts.receipt(key)
         if stored is None or stored[1] or self._outbox.items.get(key) in self._jobs:
             return stored
@@ -274,7 +280,10 @@ class BlobReplicator:
         return manifest is not None and not self._store.missing_chunks(manifest)
 
     def _attesters(self, item: Item) -> Sequence[int]:
-        """Return the storage nodes to ask. This one counts for work that another gateway first received."""
+        """Return the storage nodes to ask to confirm storing an item's blob.
+
+        This machine is left out, unless the item is work from home that another gateway first received.
+        """
         submission = parse_submission(item.envelope.raw) if item.arrival else None
         if submission is not None and submission.machine != self._machine:
             return list(self._ledger.storage_nodes())
@@ -430,7 +439,10 @@ class _ReplicationJob:
         self.task = asyncio.create_task(self._run())
 
     def reset(self) -> None:
-        """Wait for more attestations, and for longer if a storage node rejected the command."""
+        """Mark the item as not ready to propose, so that it collects more storage attestations first.
+
+        The delay is longer if a storage node has rejected the command.
+        """
         self._not_before = asyncio.get_running_loop().time() + (
             REJECTED_RETRY_DELAY_S if self._rejected else 1.0
         )
@@ -479,7 +491,10 @@ class _ReplicationJob:
         return not self._item.is_pending and not self._replicator._looks_durable(self._item)
 
     async def _release_if_absent(self) -> None:
-        """Do not wait for course files that this node cannot send, as when only their title was edited."""
+        """Let a command with course files be proposed at once if this node does not have those files.
+
+        That happens, for example, when only the title of a material was edited.
+        """
         item = self._item
         is_waiting = item.is_pending and not self.ready and has_trait(item.envelope.kind, Trait.COURSE_FILES)
         if is_waiting and not await asyncio.to_thread(self._replicator._has_blob, item):
@@ -509,7 +524,7 @@ class _ReplicationJob:
                 uploads[storage_node] = asyncio.create_task(self._upload(storage_node, raw, self._first_copy))
 
     async def _check_ready(self) -> None:
-        """Release the item if it has enough attestations, or if the ledger will reject it anyway."""
+        """Let the item be proposed if enough storage nodes have its blob, or it will be rejected anyway."""
         replicator = self._replicator
         others = replicator.other_storage_nodes()
         held = len(self._item.attestations.keys() & set(others))
@@ -557,7 +572,10 @@ class _ReplicationJob:
         return True
 
     def _finish_rejected(self) -> bool:
-        """A rejected item gets no receipt. It is finished once the storage nodes can copy it among them."""
+        """Finish a rejected item once another storage node has its blob, and return whether it finished.
+
+        The storage nodes can then copy the blob among themselves. A rejected item gets no receipt.
+        """
         replicator = self._replicator
         if replicator.other_storage_nodes() and not self._item.attestations:
             return False

@@ -311,7 +311,7 @@ class OutboxDispatcher:
             self._outbox.trace("after-proposal")
 
     def _attestations(self, item: Item) -> Sequence[bytes] | None:
-        """Return what to propose an item with, or None while its blob is being replicated."""
+        """Return the storage attestations to propose with an item, or None while its blob is replicating."""
         if (
             item.manifest is None
             and has_trait(item.envelope.kind, Trait.COURSE_FILES)
@@ -417,7 +417,10 @@ class OutboxDispatcher:
         self._on_change(item)
 
     def _reject(self, item: Item) -> None:
-        """Finish a rejected item, unless staff can still accept it and no storage node has its blob."""
+        """Mark an item as rejected, and stop working on it.
+
+        If staff can still accept the work and no storage node has its blob yet, the upload continues instead.
+        """
         item.state = ItemState.REJECTED
         if (
             item.manifest is not None

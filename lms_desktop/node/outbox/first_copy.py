@@ -1,6 +1,7 @@
 """Lets one storage node start on a blob before the others, which then copy from it.
 
-Authors choose the same node, so that its queue orders all their uploads (`blobs.upload_scheduler`).
+The blob therefore crosses its author's link about once. All authors' machines choose the same node, so that
+its queue orders all their uploads (`blobs.upload_scheduler`).
 """
 
 import asyncio
@@ -12,7 +13,10 @@ from lms_desktop.node.blobs.upload_scheduler import MAX_WAIT_S
 from lms_desktop.node.machine.timeouts import Timeouts
 
 MAX_STANDSTILL_S: Final = MAX_WAIT_S + 5.0
-"""How long the chosen node may answer without progress: a little more than its queue allows."""
+"""How long the first storage node may report no progress before the others are asked too.
+
+It is a little more than the longest wait in that node's upload queue.
+"""
 FOLLOWER_POLL_S: Final = 3.0
 
 
@@ -23,7 +27,8 @@ class FirstCopy:
 
     Args:
         node: The chosen storage node, or None if some storage node already has the blob.
-        is_pipelined: Release the others at the first byte. Referrals then keep them off this machine's link.
+        is_pipelined: Let the other nodes start as soon as the chosen one has any data. This machine then
+            refers their requests to the chosen node, instead of sending each chunk again.
     """
 
     def __init__(self, node: int | None, timeouts: Timeouts, *, is_pipelined: bool) -> None:
@@ -46,12 +51,15 @@ class FirstCopy:
             await _wait_for(self._released, self._release_at - time.monotonic())
 
     async def pause(self, node: int) -> None:
-        """Wait between two polls of a storage node that only follows the chosen one."""
+        """Wait before polling a storage node again, unless it is the one chosen to receive the blob first."""
         if node != self._node:
             await _wait_for(self._ended, FOLLOWER_POLL_S)
 
     def claim_push(self, node: int) -> bool:
-        """Return whether to push chunks to this storage node. It takes over if the chosen one has failed."""
+        """Return whether to push chunks to this storage node, which is so only for the chosen node.
+
+        If there is no chosen node any more, for example because it failed, this node can take its place.
+        """
         if self._node is None and time.monotonic() >= self._push_after:
             self._node = node
         return node == self._node
@@ -70,7 +78,10 @@ class FirstCopy:
             self._end()
 
     def on_stored(self) -> None:
-        """Record that a storage node has the whole blob. The others get time to copy it before any push."""
+        """Record that a storage node has the whole blob.
+
+        The other storage nodes get time to copy the blob from there before this machine pushes it to them.
+        """
         self._push_after = time.monotonic() + self._timeouts.blob_stall_timeout_s
         self._end()
 

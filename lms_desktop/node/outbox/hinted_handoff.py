@@ -238,7 +238,10 @@ class HintedHandoff:
             self._dispatcher.resume()
 
     def _has_expired(self, item: Item) -> bool:
-        """Only an item that cannot commit expires. This may be the last copy of any other."""
+        """Return whether a command held for a peer is old, and is blocked by a missing earlier command.
+
+        A command that can still commit never expires, because this may be its last copy.
+        """
         author, client_session, seq = item.key
         is_old = self._host.retention.has_elapsed(self._host.timeouts.handoff_retention_ms, item.queued_ms)
         return is_old and self._ledger.next_seq(author, client_session) < seq

@@ -34,7 +34,7 @@ from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.wire import InvalidDataError, decode, encode
 
 MAX_ORPHANS: Final = 20_000
-"""The limit per archive folder or peer."""
+"""The most lost commands (orphans) that are read from one archive folder or one peer."""
 _STUDENT_KINDS: Final = tuple(kind for kind in COMMAND_SPECS if has_trait(kind, Trait.STUDENT_RESTORABLE))
 _SELECT_ORPHANS: Final = f"""
 SELECT v.idx FROM ledger_outcomes v JOIN ledger_client_sessions l ON l.number = v.client_session

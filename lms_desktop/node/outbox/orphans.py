@@ -1,8 +1,8 @@
 """Tracks commands orphaned by a disaster recovery until their authors restore or discard them.
 
-The node never replays an orphan. It lists them for the app, which signs replacements (`school.orphans`). The
-list is rebuilt at each boot from local archived ledgers and from the storage nodes, so authors can sign in
-anywhere.
+An orphan is a command that is missing from the log from which the school was recovered. The node never
+replays orphans. It lists them for the app, which signs replacements (`school.recovery.orphans`). The list is
+rebuilt at each boot from local archived ledgers and from the storage nodes, so authors can sign in anywhere.
 """
 
 import asyncio
@@ -103,7 +103,10 @@ class OrphanTracker:
         return {blob for orphan in self._pending.values() for blob in referenced_blobs(orphan.envelope)}
 
     def blocks(self, item: Item) -> bool:
-        """Return whether a submission would be rejected or held until an orphan is restored."""
+        """Return whether a submission must wait until a command that a recovery lost has been restored.
+
+        Proposed any earlier, the submission would be rejected or held for staff to accept.
+        """
         envelope = item.envelope
         if self._me.cluster.epoch <= 1 or envelope.kind != Submission.KIND:
             return False
@@ -112,7 +115,8 @@ class OrphanTracker:
         submission = decode(Submission, envelope.body)
         scheduled = "SELECT count(*) FROM school_drafts WHERE draft = ? AND scheduled_at NOT NULL"
         if rules.select_int(self._ledger.db, scheduled, (submission.assignment,)):
-            return True  # its publication was lost, and a storage node is about to repeat it
+            # The assignment's publication was lost, and a storage node is about to repeat it.
+            return True
         if self._awaits_later_closing(submission.assignment):
             return True
         needs = [
@@ -128,7 +132,7 @@ class OrphanTracker:
         )
 
     def _awaits_later_closing(self, assignment: int) -> bool:
-        """Return whether an assignment is past its closing date, which an orphan postpones or removes."""
+        """Return whether an assignment has closed, but a lost edit postpones or removes its closing date."""
         orphans = (self._pending.get(ref) for ref in self._amendments.get(assignment, ()))
         closings = [
             orphan.command.content.closes or NO_DUE_DATE
@@ -272,7 +276,7 @@ class OrphanTracker:
         return bool(rules.select_int(self._ledger.db, sql, (index, kind)))
 
     def _is_erased(self, orphan: _Pending) -> bool:
-        """Whether its author or subject was erased after it was written."""
+        """Return whether the data of a lost command's author or subject was erased after it was written."""
         sql = (
             "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?)"
             " AND timestamp >= ?"

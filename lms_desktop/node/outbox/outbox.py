@@ -243,7 +243,11 @@ class Outbox:
         return sorted(finished, key=lambda item: item.finished_ms or 0)
 
     def _evict_finished(self, limit: int, cost: Callable[[Item], int]) -> None:
-        """Over the limit, the author who uses most loses their oldest item, so a flood evicts itself."""
+        """Remove finished items until their total `cost` is within `limit`.
+
+        Each step removes the oldest item of the author who uses the most, so one author's flood does not
+        evict other people's items.
+        """
         while sum(map(cost, finished := self._finished_items())) > limit:
             usage: Counter[int] = Counter()
             for item in finished:

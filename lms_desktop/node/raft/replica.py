@@ -73,7 +73,7 @@ class MatchTracker:
                     self.advance(record.machine, record.match)
 
     def reset_promoted(self, old_voters: Collection[Server], new_voters: Collection[Server]) -> None:
-        """Clear the matches of new voters, which can only be those of an earlier incarnation."""
+        """Forget the acknowledged positions of new voters, which can only be from an earlier incarnation."""
         for server in new_voters:
             if server not in old_voters and self._matches.pop(server.machine, None) is not None:
                 self._mark_dirty()

@@ -48,7 +48,10 @@ class ReceiptClaimer:
         await cancel_and_wait(self._task)
 
     def blocks(self, envelope: Envelope) -> bool:
-        """Return whether a lost submission must wait for its claim, which proves that it beat the closing."""
+        """Return whether a lost submission must wait for its `ReceiptClaim` before it is sent again.
+
+        The claim proves that the work was first accepted before the assignment's closing date.
+        """
         if self._task is None or (submission := parse_submission(envelope.raw)) is None:
             return False
         if all(row.content.closes is None for row in get_assignment(self._ledger.db, submission.assignment)):

@@ -160,7 +160,10 @@ class ReceiptService:
     async def _fetch_from(
         self, machine: int, key: CommandKey, attestations: Collection[bytes]
     ) -> tuple[bytes, bool]:
-        """Like `_fetch`, for one machine. Raises `PeerError`, `InvalidDataError` or `ValueError`."""
+        """Get a verified (receipt, is durable) from one machine.
+
+        Raises `PeerError`, `InvalidDataError` or `ValueError`.
+        """
         if machine == self._machine:
             signed = self._sign(key, attestations)
         else:

@@ -105,7 +105,8 @@ def archive_if_scheduled(folder: Path, log: Callable[[str], None] = _log.warning
         *(path.name for path in folder.glob(f"{log_storage.LEDGER_FILE}*")),
         cluster_file.CLUSTER_FILE,
     ]
-    if cluster is None:  # it may join another school, where machine numbers differ
+    # A rejoining machine may join another school, where machine numbers differ.
+    if cluster is None:
         moved += [*_outbox_files(folder), identities.KEY_FILE, boots.BOOTS_FILE, majority_rollback.FILE]
     for name in moved:
         if (folder / name).exists():

@@ -132,7 +132,8 @@ class BootMonitor:
         if has_quorum and leader not in (None, *later) and not self._is_confirmed:
             await asyncio.to_thread(identities.confirm_boot, self._folder, self._identity)
             self._is_confirmed = True
-            await asyncio.gather(*map(self._poll_voter, others))  # tell them that it is confirmed
+            # Tell the other voters that this boot is confirmed.
+            await asyncio.gather(*map(self._poll_voter, others))
 
     def _prepare_restart(self, boot: int, *, by_majority: bool) -> None:
         """Update the identity for the next boot, given that voters know boot counters up to `boot`."""

@@ -36,12 +36,17 @@ from lms_desktop.wire import WireError, decode, encode
 
 FILE: Final = "majority-rollback"
 CONFIRMATION_TICKS: Final = 3
-"""Consecutive ticks for which a claim must hold; a leader without a quorum steps down within one.
+"""For how many consecutive ticks a machine must appear to have entries that the cluster lost.
+
+A leader without a quorum steps down within one tick.
 
 Counting ticks instead of time keeps a paused machine from acting on stale gossip.
 """
 LEADERLESS_CONFIRMATION_TICKS: Final = 10
-"""Longer, because without a leader the voters may still be catching up (`rollback_check`)."""
+"""Replaces `CONFIRMATION_TICKS` while there is no leader.
+
+It is longer, because the voters may still be catching up (`rollback_check`).
+"""
 _log = logging.getLogger(__name__)
 
 
@@ -80,7 +85,10 @@ class MajorityRollbackDetector:
         )
 
     def tick(self) -> None:
-        """Look for a survivor, or clear one whose entries are back. Call this once a second."""
+        """Look for a machine with entries that the cluster has lost. Call this once a second.
+
+        A machine found earlier is forgotten once the cluster has its entries again.
+        """
         previous = self._suspected
         self._suspected = {}
         for claim, reached, needed in self._claims():
@@ -100,7 +108,11 @@ class MajorityRollbackDetector:
         self._update_alarm()
 
     def on_survivor_reported(self, claim: RollbackSurvivor) -> None:
-        """Accept a voter's report if its proof is valid and it names a known, hence removable, machine."""
+        """Consider a voter's report that some machine has entries which the cluster lost.
+
+        The proof must be valid, and the machine must be in the ledger, so that an administrator could remove
+        it.
+        """
         if self._ledger.machine(claim.machine) is not None and self._ledger.verify_announcement(
             claim.announcement
         ):
@@ -109,7 +121,11 @@ class MajorityRollbackDetector:
     # --- Detection ---
 
     def _claims(self) -> Iterator[tuple[RollbackSurvivor, int, int]]:
-        """Yield (claim, index that the cluster is known to have reached, ticks needed to confirm it)."""
+        """Yield each current claim that a machine has committed entries which the cluster lost.
+
+        Each item is (claim, index that the cluster is known to have reached, ticks needed to confirm the
+        claim).
+        """
         host = self._host
         forked = self._gossip.forked
         latest = self._replication.latest
@@ -124,7 +140,7 @@ class MajorityRollbackDetector:
             yield RollbackSurvivor(host.machine, latest.raw), 0, LEADERLESS_CONFIRMATION_TICKS
 
     def _peer_claims(self, forked: Set[int]) -> Iterator[tuple[RollbackSurvivor, int, int]]:
-        """Yield peers' claims, as seen by a voter in the majority.
+        """Yield peers' claims to have entries that the cluster lost, as seen by a voter in the majority.
 
         Followers check too, because a long-absent machine reports only to the voters that it knew. While
         there is a leader, entries beyond a follower's log may just be in flight.
@@ -181,7 +197,8 @@ class MajorityRollbackDetector:
         if record is not None and not record.active:
             return True
         if survivor.machine in (forked := self._gossip.forked) and self._is_majority(forked):
-            return True  # it is in the majority's history, which this node cannot inspect
+            # The survivor follows the majority's history, which this node cannot inspect.
+            return True
         return (
             self._has_applied(last)
             and self._gossip.confirmed_index >= last.index
@@ -191,7 +208,10 @@ class MajorityRollbackDetector:
     # --- Persistence ---
 
     def _consider(self, candidate: RollbackSurvivor) -> None:
-        """Keep the best survivor: the furthest ahead, then a storage node, which also has the blobs."""
+        """Remember `candidate` as the machine to recover from, if it is better than the current one.
+
+        The longest log wins. On a tie a storage node wins, because it also has the blobs.
+        """
         if candidate.last.epoch != self._epoch:  # a replay passes through earlier epochs
             return
         if self._ledger.is_guest(candidate.machine):

@@ -112,7 +112,10 @@ class EpochNotifier:
             )
 
     async def _notify_stale_machines(self) -> None:
-        """Notify them every round, because a machine forgets the notice when it restarts."""
+        """Announce the current epoch to the machines that may still be in an earlier one.
+
+        This is repeated every round, because a machine forgets the notice when it restarts.
+        """
         epoch = list_epochs(self._ledger.db)[-1]
         entry = self._host.entry(epoch.position)
         assert entry is not None
@@ -130,8 +133,8 @@ class EpochNotifier:
     def _may_be_stale(self, record: MachineRecord, addresses: Collection[tuple[str, int]]) -> bool:
         """Return whether a machine may still be in an earlier epoch.
 
-        A member may be if it has not been heard from in this one. A removed machine whose address is among
-        the members' `addresses` has probably rejoined.
+        That applies to a member that has not been heard from in the current epoch, and to removed machines.
+        However, a removed machine whose address is among the members' `addresses` has probably rejoined.
         """
         if record.active:
             return (

@@ -163,7 +163,10 @@ class RebuildCoordinator:
 
 
 def _no_quorum_error(leaving: Sequence[str]) -> RequestRejectedError:
-    """Build the error. `leaving` has the names of the voters that responded but will not stay."""
+    """Build the error that refuses a rebuild because too few voters would remain.
+
+    `leaving` has the names of the voters that responded but will not stay.
+    """
     if leaving:
         return RequestRejectedError(
             "no_quorum",

@@ -173,7 +173,10 @@ class RollbackCheck:
         )
 
     def _handle_rollback(self, responses: Mapping[int, RollbackEvidence]) -> bool:
-        """Note any missing commits. After a majority rollback, restart as a voter and return True."""
+        """Tell Raft about committed entries that peers know of and this machine lacks.
+
+        If most voters were rolled back along with this one, restart as a voter and return True.
+        """
         identity = self._me.identity
         last = self._host.raft.log.last.index
         missing = [

@@ -7,7 +7,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.replication.gossip import Gossip
 
 MAX_ROUTINE_LAG: Final = 500
-"""Entries. A node that has been up to date can trail by this much during a burst of writes."""
+"""By how many entries an up-to-date node can trail during a burst of writes, without counting as behind."""
 DISCOVERY_TICKS: Final = 5
 """How long a new node waits to hear from a voter. After that, apps report the missing quorum instead."""
 

@@ -42,7 +42,10 @@ GOSSIP_INTERVAL_S = 1.0
 LEADER_ROTATION_TICKS = 4
 """The leader contacts each non-voter once in this many ticks, often enough to appear online."""
 REPEAT_TICKS = 3
-"""The ticks between routine reports to or from a workstation. One may be 2 s late, and it stays online."""
+"""Seconds between routine status reports to or from a workstation.
+
+A report can be 2 s late before its sender appears to be offline.
+"""
 OBSERVATIONS_TIMEOUT_S = 2.0
 
 
@@ -83,7 +86,7 @@ class LocalStatus:
 
 @dataclass(frozen=True, slots=True)
 class _Summary:
-    """The things whose change a peer must hear of on the next tick.
+    """The parts of this node's status whose change is sent to a peer at once, instead of routinely.
 
     Attributes:
         status: Without the time and the log position.
@@ -305,7 +308,10 @@ class Gossip:
             self._on_address_change.notify(report)
 
     def _compare(self) -> None:
-        """Check the claims at or below the applied index. Later ones stay pending."""
+        """Compare the state hashes that peers reported with this node's own.
+
+        Reports for an index that is not applied here yet stay pending.
+        """
         local_states: dict[int, StateClaim | None] = {}
         for machine, claim in list(self._claims.items()):
             index = claim.index

@@ -386,14 +386,21 @@ class ReplicationClient:
                 await asyncio.sleep(self._host.timeouts.replication_request_timeout_s)
 
     def _on_voter_disconnected(self, machine: int) -> None:
-        """Avoid a voter that has just stopped. For a few seconds it counts as online and is recommended."""
+        """Stop replicating from a voter that has just disconnected.
+
+        Otherwise it could be chosen again, because for a few seconds it still counts as online and peers
+        still recommend it.
+        """
         if self._transport.is_online(machine):
             self._mark_unreachable(machine)
             if machine == self.upstream and self._interrupt is not None and not self._interrupt.expired():
                 self._interrupt.reschedule(self._loop.time())
 
     def _on_peer_connected(self, machine: int) -> None:
-        """In a rolling restart, the voter that has just returned is soon the only one that serves."""
+        """Allow replication from a voter again as soon as it reconnects.
+
+        In a rolling restart, that voter is soon the only one that serves learners.
+        """
         if machine in self._host.voters:
             self._unreachable_until.pop(machine, None)
 
@@ -529,7 +536,11 @@ class ReplicationClient:
     async def _pull(
         self, machine: int, request: PullEntries
     ) -> PulledEntries | SegmentsAvailable | PullRedirect:
-        """Wait for a storage node for as long as it keeps sending, and for other peers only for a while."""
+        """Request entries from a peer.
+
+        A storage node may take any time while it keeps sending. Other peers are less trusted, and must finish
+        within `replication_relay_timeout_s`.
+        """
         timeouts = self._host.timeouts
         is_trusted = self._lacks_trust_anchor or self._ledger.is_storage_node(machine)
         try:

@@ -393,7 +393,8 @@ class _PayloadDownload:
             return None
         reconciled = self._reconcile_erasures(start, payloads)
         if reconciled is None:
-            self._fetcher.selector.back_off(machine)  # It may not have applied the purge yet.
+            # The peer may not have applied the purge yet.
+            self._fetcher.selector.back_off(machine)
         return reconciled
 
     def _reconcile_erasures(self, start: int, payloads: Sequence[bytes]) -> Sequence[bytes] | None:

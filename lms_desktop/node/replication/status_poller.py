@@ -17,7 +17,10 @@ RETRY_DELAY_S: Final = 2.0
 
 
 class StatusPoller:
-    """Answers polls, and polls while no peer reaches this machine. Storage nodes must be reachable."""
+    """Polls the voters for their status while no peer can connect to this machine, and answers such polls.
+
+    Storage nodes must accept connections.
+    """
 
     def __init__(self, host: RaftHost, gossip: Gossip) -> None:
         self._host = host

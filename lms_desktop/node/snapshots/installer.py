@@ -147,7 +147,7 @@ class SnapshotInstaller:
             await asyncio.gather(*map(cancel_and_wait, polls.values()))
 
     def _on_offer_progress(self, machine: int, size: int) -> None:
-        """Keep waiting while a peer's first long offer is crossing a slow link."""
+        """Extend the wait for snapshot offers while a long offer is still arriving over a slow link."""
         if size > max(self._offer_bytes[machine], MAX_WHOLE_BYTES):
             self._offer_bytes[machine] = size
             self._offer_deadline = time.monotonic() + self._timeouts.snapshot_wait_s

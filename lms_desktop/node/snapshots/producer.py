@@ -37,7 +37,10 @@ from lms_desktop.system import filesystem
 from lms_desktop.wire import WireError
 
 KEPT_SNAPSHOTS: Final = 2
-"""The previous one is kept for downloads in progress, and until a majority has the new one."""
+"""The number of snapshots kept on disk.
+
+The previous snapshot is needed for downloads in progress, and until a majority of voters has the new one.
+"""
 MAX_CONCURRENT_READS: Final = 8
 _TRIGGER_KINDS: Final = frozenset((Purge.KIND, GuestTokenAdd.KIND))
 _CONFIG: Final = int(EntryType.CONFIG)
@@ -189,7 +192,8 @@ class SnapshotProducer:
             if not host.is_disk_full:
                 try:
                     self._schedule(entries[-1])
-                except (SegmentCorruptError, sqlite3.Error) as error:  # It would stop the node.
+                except (SegmentCorruptError, sqlite3.Error) as error:
+                    # An uncaught error would stop the node.
                     _log.warning("could not start a snapshot at entry %d: %s", last.index, error)
 
     def _cancel_jobs(self) -> None:

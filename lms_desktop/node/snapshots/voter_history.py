@@ -25,7 +25,10 @@ from lms_desktop.wire import WireError, decode, encode
 
 VOTER_CHAIN_FILE: Final = "voter-chain"
 SIGNING_SETS: Final = 4
-"""A change is signed by the members of this many earlier sets, so that a short-lived one can be skipped."""
+"""How many preceding sets of voters sign each change of voters.
+
+A verifier can then skip a short-lived set.
+"""
 MAX_RETRY_TICKS: Final = 60
 _log = logging.getLogger(__name__)
 

@@ -62,11 +62,17 @@ from lms_desktop.wire import WireError, decode
 
 CONSENSUS_LIMITS: Final = ConnectionLimits(64, SEND_HIGH_WATER)
 FILES_LIMITS: Final = ConnectionLimits(8, SEND_HIGH_WATER, dead_after_ms=15_000)
-"""On a congested link, one packet can be lost several times in a row."""
+"""The limits of connections to the files port.
+
+The timeout is long, because a congested link can lose one packet several times in a row.
+"""
 MAX_OUTBOUND_REQUESTS: Final = 64
 CONNECT_POLL_S: Final = 0.01
 CONSENSUS_PART_BYTES: Final = 4 << 10
-"""Parts stand in for heartbeats, so several must fit in an election timeout even if the link slows down."""
+"""The largest part of a long message on the consensus port.
+
+Parts stand in for heartbeats, so several must arrive within an election timeout even if the link slows down.
+"""
 MIN_LINK_BYTES_PER_S: Final = 32_000
 """The slowest supported link: 256 kbit/s."""
 BAD_RESPONSE: Final = "bad_answer"
@@ -95,7 +101,10 @@ LONG_RESPONSE_BYTES: Final[Mapping[type, int]] = {
 }
 """The usual upper size of each long response. Other responses get one `transfer_silence_s` to arrive."""
 ALLOWANCE_FACTOR: Final = 4
-"""Leaves room for responses that are longer than usual, or that overtake an earlier one."""
+"""Traffic on a connection extends a call's deadline for up to this many times the expected bytes.
+
+The margin is for responses that are longer than usual, or that overtake an earlier one.
+"""
 _BULK_REQUESTS: Final = (
     GetChunk,
     RequestChunk,
@@ -106,7 +115,7 @@ _BULK_REQUESTS: Final = (
     FetchValues,
 )
 _ORDERED_MESSAGES: Final = (AppendEntries, InstallSegments, TimeoutNow, ForwardedCommands)
-"""These would be rejected if they overtook earlier ones."""
+"""The message types that must queue behind a long message, as they would be rejected out of order."""
 _HEARTBEAT_KEY: Final = 1
 _POLLOUT: Final = int(zmq.POLLOUT)
 
@@ -205,9 +214,10 @@ class _PeerCall:
     """A request that awaits its response.
 
     Attributes:
-        deadline: The loop time at which it times out. `timer` follows it lazily, which is much cheaper.
+        deadline: The loop time at which the request times out. `timer` is moved to a later deadline only when
+            it fires, which is much cheaper than rescheduling it at every change.
         size: The expected bytes of the request and response, counting only long ones.
-        whole_size: How many of those travel whole, and so show no progress.
+        whole_size: How many of the bytes in `size` are sent without splitting, and so show no progress.
         allowance: How many more bytes on the connection count as its progress. A peer could otherwise keep it
             waiting for ever by sending other parts.
         progress: Set once parts have crossed the connection since the request was sent.
@@ -335,7 +345,7 @@ class RpcClient:
         return is_sent
 
     def _on_sent(self, call: _PeerCall) -> None:
-        """Allow for the calls that this one may queue behind."""
+        """Set the deadline of a call that was just sent, allowing for calls that it may queue behind."""
         call.is_sent = True
         whole_size = sum(other.whole_size for other in self._pending.values())
         call.deadline = self._loop.time() + call.timeout_s + whole_size / MIN_LINK_BYTES_PER_S

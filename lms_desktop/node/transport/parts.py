@@ -19,11 +19,14 @@ from lms_desktop.wire import decode, encode
 MAX_WHOLE_BYTES: Final = 4 << 10
 """A message body up to this size is never split."""
 MIN_PART_BYTES: Final = 1_200
-"""Fits in one packet."""
+"""The smallest part into which a long message is split. It fits in one packet."""
 MAX_PARTS_IN_FLIGHT: Final = 32
 MAX_WINDOW_BYTES: Final = 512 << 10
 SEND_HIGH_WATER: Final = 3 * MAX_PARTS_IN_FLIGHT
-"""Leaves room for a full window, because ZeroMQ frees a queue's slots in batches."""
+"""The size of a socket's send queue, in messages.
+
+It is several times the send window, because ZeroMQ frees a queue's slots in batches.
+"""
 TARGET_DELAY_S: Final = 0.2
 """The queueing delay that a transfer may cause. It is well below Raft's election timeout."""
 MAX_QUEUED_BYTES: Final = 16 << 20
@@ -37,14 +40,21 @@ Write = Callable[[Sequence[bytes]], bool]
 
 
 class ProgressDeadline:
-    """The loop time `at` which a transfer is given up, because it is silent or below the minimum rate."""
+    """The deadline of a transfer, which moves forward as data arrives.
+
+    A transfer that is silent or below the minimum rate reaches the event loop time `at`, and is abandoned.
+    """
 
     def __init__(self, timeouts: Timeouts, now: float) -> None:
         self._timeouts = timeouts
         self.at = now + timeouts.transfer_silence_s
 
     def extend(self, size: int, now: float) -> None:
-        """Allow the time that `size` bytes take at the minimum rate. Only a little can be saved up."""
+        """Postpone the deadline by the time that `size` bytes take at the minimum rate.
+
+        The deadline never moves more than `transfer_silence_s` past `now`, so a fast start cannot excuse a
+        long stall.
+        """
         earned = self.at + size / self._timeouts.transfer_min_bytes_per_s
         self.at = min(earned, now + self._timeouts.transfer_silence_s)
 
@@ -66,7 +76,11 @@ class SendWindow:
         return max(MIN_PART_BYTES, min(int(self.size) // 4, self._max_part_bytes))
 
     def on_acknowledged(self, size: int, in_flight: int, rtt_s: float) -> None:
-        """Adjust to `size` of `in_flight` bytes having arrived. A round trip can double or halve it."""
+        """Resize the window after `size` of the `in_flight` bytes were acknowledged in `rtt_s` seconds.
+
+        The window grows while the queueing delay is below `TARGET_DELAY_S`, and shrinks while it is above. It
+        can at most double or halve in one round trip.
+        """
         self._base_rtt_s = min(self._base_rtt_s, rtt_s)
         gain = max(-0.5, 1 - (rtt_s - self._base_rtt_s) / TARGET_DELAY_S)
         if gain < 0 or 2 * in_flight >= self.size:  # An unused window says nothing about the link.
@@ -91,7 +105,8 @@ class _SentPart(NamedTuple):
 class Channel:
     """One end of one connection. It splits the messages that it sends, and joins the parts that it receives.
 
-    Like the connection, it may lose messages: it drops all that it holds when they miss their deadline.
+    Like the connection, it may lose messages: if a transfer misses its `ProgressDeadline`, all queued and
+    partly received messages are dropped.
 
     Args:
         write: Sends on the connection.
@@ -136,7 +151,7 @@ class Channel:
 
     @property
     def is_expired(self) -> bool:
-        """Whether it holds nothing and has not been used for a while."""
+        """Whether the channel holds no messages and has been idle for long enough to be discarded."""
         return self._expiry_timer is None
 
     def send(self, header: bytes, body: bytes, key: int = 0) -> bool:
@@ -278,7 +293,10 @@ class ChannelTable:
         self._channels: dict[bytes, dict[bytes, Channel]] = {}
 
     def get(self, key: bytes, route: bytes) -> Channel:
-        """Return a connection's channel. A new one may replace the peer's least recently used."""
+        """Return a connection's channel, creating it if necessary.
+
+        If the peer already has too many channels, its least recently used one is dropped.
+        """
         if route not in self._channels.get(key, ()):
             self._remove_expired()
         channels = self._channels.setdefault(key, {})

@@ -18,9 +18,12 @@ BUSY_BACKOFF_S: Final = 0.1
 SLOW_RATIO: Final = 16
 """A peer is slow if a response takes `transfer_slow_after_s` and another peer was this many times as fast."""
 SLOW_PEER_S: Final = 600.0
-"""How long a slow peer is a last resort."""
+"""For how long a peer that was found to be slow is tried only after all the others."""
 RIVAL_SHARE: Final = 1 / 8
-"""The share of the time for which a second request may use the link, which may simply be slow."""
+"""The fraction of the time that is spent trying other peers while a download is slow.
+
+It is small, because the cause may be this machine's own link, which both requests share.
+"""
 
 T = TypeVar("T")
 PeerSupplier = Callable[[], Sequence[int]]
@@ -81,7 +84,10 @@ class PeerSelector:
         return None
 
     async def _overtake(self, slow: int, sources: PeerSupplier, fetch: Fetch[T]) -> T:
-        """Try the other sources at doubling intervals, until one succeeds within its trial."""
+        """While the peer `slow` is being waited for, try other sources and return the first result.
+
+        Each trial has a time limit, and the interval between trials doubles.
+        """
         interval_s = self._transport.timeouts.transfer_rival_after_s
         while True:
             await asyncio.sleep(interval_s)

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 LEASE_S: Final = 15 * 60
-"""A signed-in app renews its courses every ten minutes."""
+"""How long a course counts as in use. A signed-in app renews its courses every ten minutes."""
 MAX_ACTIVE_COURSES: Final = 1_000
 
 

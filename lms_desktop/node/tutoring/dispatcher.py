@@ -87,7 +87,7 @@ class OpenQuestion:
 
     @property
     def needs_model(self) -> bool:
-        """Whether quotes are no substitute for generated text: in a quiz draft, or in a test of the host."""
+        """Whether only generated text will do, and not quotes: for drafting a quiz, or testing a host."""
         study = self.request.study
         is_draft = study is not None and study.kind is StudyKind.QUESTION_DRAFT
         return is_draft or self.request.course == SAMPLE_COURSE
@@ -331,7 +331,11 @@ class QuestionDispatcher:
             question.rebalancing = self._send(Cancel(question.request.question_id))
 
     def _can_rebalance(self, question: OpenQuestion) -> bool:
-        """Exclude questions that were already released, saw a crash, or test this particular host."""
+        """Return whether a queued question may move to another host.
+
+        It may not if it was already released once, was involved in a crash, or is a test of this particular
+        host.
+        """
         request = question.request
         is_pinned = (
             request.question_id in self._rebalanced_ids or question.crashes or request.course == SAMPLE_COURSE
@@ -427,7 +431,10 @@ class QuestionDispatcher:
 
 
 def _as_reason(work_check: Text) -> str:
-    """Fit a text into an answer's reason, which every release displays if it is not a known code."""
+    """Shorten the result of checking a student's work to fit in an answer's `reason` field.
+
+    Every release displays that field as text if it is not a known code.
+    """
     text = str(work_check)
     half = MAX_REASON_LENGTH // 2 - 1
     return text if len(text) <= MAX_REASON_LENGTH else f"{text[:half]}…{text[-half:]}"

@@ -187,7 +187,8 @@ class QuestionRelay:
         await asyncio.sleep(RETRY_DELAY_S)  # avoid spinning if a machine drops it immediately
 
     async def _cancel_remote(self, machine: int, question_id: bytes) -> None:
-        with contextlib.suppress(PeerError):  # it also expires there once polling stops
+        # If this request fails, the question still expires on that machine once polling stops.
+        with contextlib.suppress(PeerError):
             await self._transport.request(
                 machine, CancelRelayedQuestion(question_id), self._transport.timeouts.relay_request_timeout_s
             )

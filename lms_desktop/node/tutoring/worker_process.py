@@ -35,12 +35,17 @@ from lms_desktop.wire import WireError, decode, encode
 
 HIGH_WATER_MARK = 4_096
 SINGLE_THREAD_BLAS_ENV = {"OPENBLAS_NUM_THREADS": "1"}
-"""BLAS threads spin-wait, making a question 20 times slower on a busy computer.
+"""Limits the worker's BLAS library to one thread.
+
+BLAS threads spin-wait, which makes a question 20 times slower on a busy computer.
 
 The encoder has its own threads.
 """
 STDERR_TAIL_LINES = 20
-"""The tail is logged in full only if start-up fails, because later output could quote questions."""
+"""How many of the worker's last lines of stderr are kept.
+
+They are logged in full only if start-up fails, because later output could quote students' questions.
+"""
 
 
 class WorkerProcess:
@@ -99,7 +104,8 @@ class WorkerProcess:
         self.stderr_tail: deque[str] = deque(maxlen=STDERR_TAIL_LINES)
         assert self._process.stdin is not None
         threading.Thread(target=_drain_stderr, args=(self._process, self.stderr_tail), daemon=True).start()
-        with contextlib.suppress(BrokenPipeError):  # it exited at once; see `exit_code`
+        # A broken pipe means that the worker exited at once, which `exit_code` reports.
+        with contextlib.suppress(BrokenPipeError):
             self._process.stdin.write(msgspec.json.encode(config) + b"\n")
             self._process.stdin.flush()
 

@@ -140,7 +140,8 @@ def record_rejection(
     ):
         code = Outcome.WRITTEN_BEFORE_ERASURE
         schedule_erasure(db, ctx.index)
-    if result.code == Outcome.BAD_SIGNATURE:  # It uses no ID, so every computer that has it delivers it.
+    # A command with a bad signature consumes no ID, so every computer with a copy delivers it again.
+    if result.code == Outcome.BAD_SIGNATURE:
         sql = "SELECT count(*) FROM school_rejections WHERE rejection = ?"
         is_repeat = is_repeat or bool(select_int(db, sql, (ctx.record_id,)))
     is_reported = not (is_repeat or Trait.BOOKKEEPING in command.TRAITS)
@@ -253,7 +254,8 @@ def _apply_rejection_seen(db: Database, command: RejectionSeen, ctx: CommandCont
             AND position <= ?"""
     db.executemany(sql, [(ctx.author, *row) for row in rows])
     changes = Changes.PROGRESS
-    if any(kind in (TopicPost.KIND, TopicPostEdit.KIND) for kind, *_rest in rows):  # Its topic shows it too.
+    # A rejected post is also shown in its topic, which must reload.
+    if any(kind in (TopicPost.KIND, TopicPostEdit.KIND) for kind, *_rest in rows):
         changes |= Changes.DISCUSSIONS
     return RuleResult((command.rejection,), changes, audited=False, student=ctx.author)
 

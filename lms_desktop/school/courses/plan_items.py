@@ -26,7 +26,7 @@ class ItemKind(IntEnum):
 
     @property
     def is_coursework(self) -> bool:
-        """Whether it is stored as an assignment."""
+        """Whether items of this kind are stored as assignments."""
         return self >= ItemKind.ASSIGNMENT
 
 

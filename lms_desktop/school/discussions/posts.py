@@ -250,7 +250,7 @@ def _apply_topic_post(db: Database, command: TopicPost, ctx: CommandContext) -> 
     )
     changes = Changes.DISCUSSIONS
     if not arrival.is_by_staff and get_current_records(db, command.assignment, ctx.author).submission is None:
-        # It stays their work even if it is held or hidden, so that moderating never changes a total.
+        # The first post is the student's submission even if held or hidden, so moderation changes no total.
         set_current_record(db, command.assignment, ctx.author, "submission", post)
         changes |= Changes.SUBMISSIONS | Changes.PROGRESS
     return topic.assignment.rule_result((post, is_shared), changes, student=None if is_shared else ctx.author)

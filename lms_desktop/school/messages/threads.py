@@ -664,7 +664,7 @@ class ReplyRow(Row):
 
     @property
     def starts_thread(self) -> bool:
-        """Whether it is the opening message of a thread that staff started."""
+        """Whether this message opens a thread that staff started."""
         return self.item == self.question
 
 

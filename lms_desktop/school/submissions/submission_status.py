@@ -583,7 +583,7 @@ def list_late_submissions(
 def list_late_assignment_submissions(
     db: Database, assignment: int, person: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
-    """Like `list_late_submissions`, for one assignment."""
+    """Return one assignment's late, ungraded submissions by the students whom `person` teaches."""
     where = f"a.assignment = ? AND {_LATE}"
     statuses = _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person, person)
     return [status for status in statuses if status.is_late]

@@ -461,7 +461,8 @@ def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: Comma
     require(number == command.assignment, Outcome.UNKNOWN_SUBMISSION)
     assignment = require_assignment_staff(db, number, ctx, student)
     require(not assignment.is_on_paper, Outcome.IS_ON_PAPER)
-    require(not is_topic(db, number), Outcome.NOT_FOR_TOPICS)  # It may have been unpublished in between.
+    # The assignment may have been unpublished since the submission, and republished as a topic.
+    require(not is_topic(db, number), Outcome.NOT_FOR_TOPICS)
     require(command.submission in _held_versions(db, number, student), Outcome.SUBMISSION_REPLACED)
     sql = "SELECT position, attempt, size, rejection FROM school_submissions WHERE submission = ?"
     position, attempt, size, rejection = db.execute(sql, (command.submission,)).fetchone()
