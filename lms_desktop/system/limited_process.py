@@ -72,7 +72,8 @@ class ResourceMonitor:
 def limit_this_process(memory: int, cpu_seconds: int | None) -> None:
     """Have the kernel limit this process's address space (bytes) and CPU time, and forbid writing to files.
 
-    Does nothing on Windows, where the parent's job object limits memory.
+    Does nothing on Windows, where the parent's job object limits memory. macOS can refuse to limit the
+    address space. The parent's `ResourceMonitor` then still kills a process that uses too much memory.
     """
     if sys.platform != "win32":
         import resource
@@ -83,8 +84,13 @@ def limit_this_process(memory: int, cpu_seconds: int | None) -> None:
             (resource.RLIMIT_CORE, 0),
             (resource.RLIMIT_FSIZE, 0),
         ):
-            if limit is not None:
+            if limit is None:
+                continue
+            try:
                 resource.setrlimit(kind, (limit, limit))
+            except (ValueError, OSError):
+                if kind != resource.RLIMIT_AS:
+                    raise
 
 
 def lower_priority() -> None:

@@ -6,6 +6,7 @@ Clocks are set relative to when a school was written, so the results do not depe
 import asyncio
 import shutil
 import sqlite3
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -60,7 +61,8 @@ def another_computer(folder: Path, now_ms: int) -> Iterator[DemoNode]:
     """Start a node with other hardware, address and time zone, and set all clocks to `now_ms`."""
     ahead_ms = now_ms - time.time_ns() // 1_000_000
     (node,) = create_demo_nodes(folder, ("A",), command=node_command(ahead_ms=ahead_ms, fake_hardware=True))
-    node.host = "127.0.0.2"
+    if sys.platform != "darwin":  # macOS has only one loopback address by default
+        node.host = "127.0.0.2"
     with closing(node), patch("time.time", lambda: time.time_ns() / 1e9 + ahead_ms / 1000):
         with patch.dict("os.environ", TZ="NZST-12"):
             node.start()

@@ -288,6 +288,19 @@ def test_subprocess_cannot_exceed_memory_limit() -> None:
     assert process.stderr.rstrip().endswith("MemoryError")
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="needs setrlimit")
+def test_other_limits_apply_where_the_memory_limit_is_refused() -> None:
+    """macOS can refuse any limit on the address space. Here, the request is made invalid instead."""
+    script = (
+        "import resource\n"
+        "from lms_desktop.system.limited_process import limit_this_process\n"
+        "resource.RLIMIT_AS = 999\n"
+        "limit_this_process(2**30, 60)\n"
+        "print(resource.getrlimit(resource.RLIMIT_CPU), resource.getrlimit(resource.RLIMIT_FSIZE))"
+    )
+    assert subprocess.check_output([sys.executable, "-c", script], text=True) == "(60, 60) (0, 0)\n"
+
+
 def test_extraction_can_be_cancelled(tmp_path: Path, cache: TextCache) -> None:
     job = ExtractionJob(pdfs.with_random_prose(tmp_path / "rich.pdf", 200), bytes(32), cache)
     job.poll(0.0)
