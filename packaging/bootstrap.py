@@ -3,15 +3,18 @@
     python3 packaging/bootstrap.py demo [ARGS]         start a school on this computer
     python3 packaging/bootstrap.py demo --model NAME   also generate answers, with smollm3, smollm2 or gpt2
     python3 packaging/bootstrap.py demo --web          also serve the students' web page
-    python3 packaging/bootstrap.py test [ARGS]         run lint, type checks and the quick test tier
+    python3 packaging/bootstrap.py lint                check style, types, layers and the documentation
+    python3 packaging/bootstrap.py test [ARGS]         run the quick test tier
     python3 packaging/bootstrap.py test --integration  run the other process, cluster and UI tests
-    python3 packaging/bootstrap.py test --all          run both, plus campaigns, installers, Wine and LLMs
+    python3 packaging/bootstrap.py test --llm          run the tests that use real language models
+    python3 packaging/bootstrap.py test --all          run all of these, plus campaigns, installers and Wine
     python3 packaging/bootstrap.py test --coverage     also measure coverage, with any tier
     python3 packaging/bootstrap.py explore [ARGS]      run `test` with a random seed, in random order
 
-This script needs only the standard library. It installs missing system packages through apt and creates
-`.venv` with the versions in `constraints.txt`. The demo then downloads the tutor's encoder in the background
-and builds the Python sandbox on first use. Later runs skip finished steps and resume interrupted ones.
+This script needs only the standard library. It checks that the system is supported, installs missing system
+packages through apt, and creates `.venv` with the versions in `constraints.txt`. The output of those steps
+goes to `build/setup.log`. Later runs skip finished steps and resume interrupted ones.
+
 The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
 """
 
@@ -23,6 +26,7 @@ import hashlib
 import importlib.util
 import json
 import os
+import platform
 import random
 import re
 import shlex
@@ -31,19 +35,28 @@ import signal
 import subprocess
 import sys
 import sysconfig
-import time
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from subprocess import PIPE, STDOUT
+from subprocess import DEVNULL, PIPE, STDOUT
 
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 INSTALL_MARKER = VENV / "installed.json"
-LOG = VENV / "install.log"
+LOG = ROOT / "build" / "setup.log"
 CONSTRAINTS = ROOT / "packaging" / "constraints.txt"
 MIN_PYTHON = (3, 11)
-MAX_PYTHON = (3, 13)
+MAX_PYTHON = (3, 14)
+OLDEST_SYSTEMS: dict[tuple[str, str], tuple[int, ...]] = {
+    ("Linux with glibc", "x86_64"): (2, 34),
+    ("Linux with glibc", "aarch64"): (2, 39),
+    ("Windows", "amd64"): (10,),
+    ("macOS", "arm64"): (15,),
+}
+"""The oldest version of each system and architecture for which every pinned dependency has a wheel.
+
+PySide6 sets the limits on Linux and Windows, and tesserocr the limit on macOS.
+"""
 TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 PROGRAM = ("python", "-P", "-m", "lms_desktop")
 MEGABYTE = 1_000_000
@@ -103,13 +116,17 @@ CHECKS = {
     "layers (import-linter)": ("lint-imports", "--no-logo"),
     "types (mypy)": ("mypy",),
 }
-# Tests spend about half of their time waiting for nodes, so four workers keep two cores busy.
 PARALLEL = ("-n", "4", "--dist", "worksteal")
+"""Integration tests spend about half of their time waiting for nodes, so four workers keep two cores busy."""
+WORKER_PER_CORE = ("-n", "logical", "--maxprocesses", "4", "--dist", "worksteal")
+"""Quick tests rarely wait, and each further worker would repeat the collection and load the models again."""
 BACKGROUND_NICENESS = 10
-"""That of the tutor's indexer and OCR. The full tier shares it, or its other tests would starve those."""
+"""The priority of the tutor's indexer and OCR. The full tier uses it too, so as not to starve them of CPU."""
 TIERS: dict[str, dict[str, tuple[str, ...]]] = {
-    "quick": {"quick tests (pytest)": (*PARALLEL, "--tier", "quick")},
+    "lint": {"source scans (pytest)": ("--tier", "lint")},
+    "quick": {"quick tests (pytest)": (*WORKER_PER_CORE, "--tier", "quick")},
     "integration": {"integration tests (pytest)": (*PARALLEL, "--tier", "integration")},
+    "llm": {"language model tests (pytest)": ("--tier", "llm")},  # one process: a model uses every core
     "all": {
         "tests (pytest)": (*PARALLEL, "-m", "not (installer or windows)"),
         "installers and Wine (pytest)": ("-m", "installer or windows"),  # one process: all write to build/
@@ -117,14 +134,16 @@ TIERS: dict[str, dict[str, tuple[str, ...]]] = {
 }
 """The pytest runs of each tier. `tests/tiers.py` assigns the tests."""
 TIER_CONTENTS = {
-    "quick": "lint, types, unit tests and one process or UI test per feature",
+    "lint": "style, types, layers and scans of the source and documentation",
+    "quick": "unit tests and one process or UI test per feature",
     "integration": "the other process, cluster and UI tests, restore and upgrade",
-    "all": "also fault campaigns, installers, Wine and language models",
+    "llm": "real answers from transformers and llama.cpp",
+    "all": "all of these, fault campaigns, installers and Wine",
 }
 COVERAGE = ("--cov", "--cov-report=term:skip-covered", "--cov-report=html")
 NO_TESTS_SELECTED = 5  # pytest's exit status
 
-# Patterns in pip's output, with an explanation for the user. The first match wins.
+# Patterns in the output of pip and venv, with an explanation for the user. The first match wins.
 PIP_FAILURES = {
     "No space left on device|Errno 28": "The disk is full. Free some space and run this again.",
     "Permission denied|Read-only file system": "{root} cannot be written. Copy it to a folder of your own.",
@@ -158,6 +177,46 @@ def check_python(version: tuple[int, int], executable: str, which: Callable[[str
     raise SetupError(f"LMS Desktop needs Python 3.{MIN_PYTHON[1]} to 3.{MAX_PYTHON[1]}; {current}. {advice}")
 
 
+def current_system() -> tuple[str, str, str]:
+    """Return this system's name, version and architecture, in the terms of `OLDEST_SYSTEMS`.
+
+    The architecture is that of Python, which selects the wheels. It can differ from that of the CPU.
+    """
+    name = platform.system()
+    architecture = platform.machine() if sys.maxsize > 2**32 else "32-bit Python"
+    if name == "Windows":
+        return name, platform.version(), sysconfig.get_platform().replace("win-", "")
+    if name == "Darwin":
+        return "macOS", platform.mac_ver()[0], architecture
+    if name == "Linux":
+        library, version = platform.libc_ver()
+        return f"Linux with {library or 'another C library'}", version, architecture
+    return name, platform.release(), architecture
+
+
+def check_system(name: str, version: str, architecture: str) -> None:
+    """Raise SetupError unless the dependencies have wheels for a system, as `current_system` describes it."""
+    oldest = OLDEST_SYSTEMS.get((name, architecture))
+    numbers = tuple(int(number) for number in re.findall(r"\d+", version))
+    if oldest is not None and numbers >= oldest:
+        return
+    system = f"{name} {version}".strip()
+    lines = [f"LMS Desktop's dependencies are not available for {system} on {architecture}. Use one of:"]
+    for (other_name, other_architecture), minimum in OLDEST_SYSTEMS.items():
+        lines.append(f"  {other_name} {'.'.join(map(str, minimum))} or later on {other_architecture}")
+    lines.append("See docs/guides/from-source.md for the matching Linux distributions.")
+    raise SetupError("\n".join(lines))
+
+
+def check_interpreter() -> None:
+    """Raise SetupError on PyPy and on free-threaded Python, which cannot load PySide6's wheels."""
+    if platform.python_implementation() != "CPython" or sysconfig.get_config_var("Py_GIL_DISABLED"):
+        raise SetupError(
+            f"{sys.executable} is a free-threaded or alternative Python, which Qt does not support. "
+            "Run this with a standard build of CPython."
+        )
+
+
 def check_folder(root: Path, needed: int, free: int) -> None:
     """Raise SetupError unless `root` is writable and `free` is at least `needed` bytes."""
     if not os.access(root, os.W_OK):
@@ -184,7 +243,7 @@ def missing_system_packages(tier: str) -> list[str]:
 
 
 def install_system_packages(packages: list[str], *, as_root: bool) -> None:
-    """Install Debian packages with apt, through sudo unless `as_root`. apt prints the download size.
+    """Install Debian packages with apt, through sudo unless `as_root`.
 
     Raises:
         SetupError: apt or sudo is missing or failed. The message has the command to run by hand.
@@ -203,10 +262,12 @@ def install_system_packages(packages: list[str], *, as_root: bool) -> None:
             raise SetupError(f"sudo is missing or refused. Run this as root, then try again:{manual_command}")
         prefix.insert(0, "sudo")
     # One unreachable third-party repository fails the update, but not the installation.
-    subprocess.run([*prefix, "apt-get", "update", "-qq"])
-    if subprocess.run([*prefix, *command, "-q", "-o", "DPkg::Lock::Timeout=300"]).returncode:
+    run_logged([*prefix, "apt-get", "update", "-q"])
+    result = run_logged([*prefix, *command, "-q", "-o", "DPkg::Lock::Timeout=300"])
+    if result.returncode:
         raise SetupError(
-            f"apt failed. Fix the error above and try again, or run this as root:{manual_command}"
+            f"apt failed: {last_line(result.stdout)}\nThe full output is in {LOG}\n"
+            f"Check the network and try again, or run this as root:{manual_command}"
         )
     if "caddy" in packages and shutil.which("systemctl"):  # its package starts a web server on port 80
         for action in ("stop", "disable"):
@@ -241,18 +302,13 @@ def make_venv() -> None:
         probe = subprocess.run([venv_python(), *probe_arguments], capture_output=True, text=True)
         if probe.returncode == 0 and probe.stdout.strip() == sys.version.strip():
             return
-    print(f"Creating {VENV}")
-    result = subprocess.run([sys.executable, "-m", "venv", "--clear", VENV], capture_output=True, text=True)
-    if result.returncode == 0:
-        return
-    output = result.stdout + result.stderr
-    raise SetupError(explain(output) or f"Could not create {VENV}: {last_line(output)}")
+    print(f"Creating {VENV}", flush=True)
+    run_step([sys.executable, "-m", "venv", "--clear", str(VENV)], f"Could not create {VENV}")
 
 
 def install(extras: frozenset[str]) -> None:
     """Install the project and `extras` at the pinned versions. Raises SetupError."""
     project = f"{ROOT}[{','.join(sorted(extras))}]" if extras else str(ROOT)
-    LOG.unlink(missing_ok=True)
     requirements = ("-c", str(CONSTRAINTS), "-e", project)
     if "gpu" in extras:
         pip_install(*requirements, *torch_options())
@@ -271,7 +327,7 @@ def install_with_uv(project: str) -> bool:
     pip_install("-c", str(CONSTRAINTS), "uv")
     constraints = str(CONSTRAINTS.relative_to(ROOT))  # uv splits this argument at spaces
     options = ("--system-certs", "--python", str(venv_python()), "-c", constraints)
-    return run("uv", "pip", "install", *options, "-e", project, folder=ROOT) == 0
+    return run_logged(in_venv("uv", "pip", "install", *options, "-e", project)).returncode == 0
 
 
 def torch_options(wheels_url: str = TORCH_CPU_WHEELS) -> tuple[str, ...]:
@@ -292,35 +348,73 @@ def torch_options(wheels_url: str = TORCH_CPU_WHEELS) -> tuple[str, ...]:
 
 
 def require_encoder() -> None:
-    """Download the tutor's encoder unless it is installed. Raises SetupError."""
-    if run(*PROGRAM, "tutor", "get", "minilm"):
+    """Download the tutor's encoder and reranker unless they are installed. Raises SetupError."""
+    print("Checking the tutor's encoder and reranker (a download of about 1 GB the first time).", flush=True)
+    result = run_logged(in_venv(*PROGRAM, "tutor", "get", "minilm"))
+    if result.returncode:
         raise SetupError(
-            "Tests and installers need the tutor's encoder. Check the connection to huggingface.co, or set "
-            "HF_ENDPOINT to a mirror, and run this again. The demo works without it."
+            f"The tutor's encoder could not be installed: {last_line(result.stdout)}\n"
+            "Run this again to resume the download. HF_ENDPOINT selects a mirror of huggingface.co. "
+            f"The demo works without the encoder.\nThe full output is in {LOG}"
         )
+
+
+def prepare_resources() -> None:
+    """Compile the translations and download MathJax, if they are out of date. Raises SetupError."""
+    run_step(in_venv("python", "packaging/strings.py", "--compile"), "Could not compile the translations")
+    run_step(in_venv("python", "packaging/mathjax.py"), "Could not download MathJax")
 
 
 def pip_install(*arguments: str) -> None:
-    """Run pip in `.venv`, showing a progress line. Raises SetupError."""
-    command = [str(venv_python()), "-m", "pip", "install", "--disable-pip-version-check", "--no-input"]
-    progress = Progress()
-    with LOG.open("a", encoding="utf-8") as log:
-        pip = subprocess.Popen(
-            [*command, "--progress-bar", "off", "--no-compile", *arguments],  # few modules are ever imported
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-        )
-        assert pip.stdout is not None
-        for line in pip.stdout:
-            log.write(line)
-            progress.show(line)
-        status = pip.wait()
-    progress.finish()
-    if status != 0:
-        output = LOG.read_text("utf-8")
-        reason = explain(output) or f"Installation failed: {last_line(output)}"
-        raise SetupError(f"{reason}\nThe full pip output is in {LOG}")
+    """Run pip in `.venv`. Raises SetupError."""
+    command = in_venv("python", "-m", "pip", "install", "--disable-pip-version-check", "--no-input")
+    options = ("--progress-bar", "off", "--no-compile")  # few of the modules are ever imported
+    run_step([*command, *options, *arguments], "Installation failed")
+
+
+def run_step(command: Sequence[str], failure: str) -> None:
+    """Run a step of the set-up that must succeed.
+
+    Raises:
+        SetupError: The step failed. The message names the log, and starts with `failure` unless the cause
+            is one of `PIP_FAILURES`.
+    """
+    result = run_logged(command)
+    if result.returncode:
+        reason = explain(result.stdout) or f"{failure}: {last_line(result.stdout)}"
+        raise SetupError(f"{reason}\nThe full output is in {LOG}")
+
+
+def run_logged(command: Sequence[str]) -> subprocess.CompletedProcess[str]:
+    """Run a command in the source folder, and append its output to `LOG` instead of printing it.
+
+    A terminal shows the latest line of the output as progress.
+    """
+    LOG.parent.mkdir(exist_ok=True)
+    lines = []
+    with LOG.open("a", encoding="utf-8", buffering=1) as log, start_captured(command) as process:
+        assert process.stdout is not None
+        try:
+            log.write(f"$ {shlex.join(command)}\n")
+            for line in process.stdout:
+                log.write(line)
+                lines.append(line)
+                show_progress(line.strip())
+        except (KeyboardInterrupt, SystemExit):
+            process.terminate()
+            print("\nSet-up was interrupted. Run the same command again to continue.", file=sys.stderr)
+            process.communicate()
+            raise
+        finally:
+            show_progress("")
+    return subprocess.CompletedProcess(command, process.returncode, "".join(lines))
+
+
+def show_progress(text: str) -> None:
+    """Replace the terminal's current line with `text`. Prints nothing if the output is redirected."""
+    if sys.stdout.isatty():
+        width = shutil.get_terminal_size().columns - 1
+        print(text[:width].ljust(width), end="\r", flush=True)
 
 
 def explain(output: str) -> str | None:
@@ -336,56 +430,36 @@ def last_line(output: str) -> str:
     return lines[-1] if lines else "no reason was given"
 
 
-class Progress:
-    """Shows pip's progress: one updating line on a terminal, otherwise one line per major step."""
-
-    def __init__(self) -> None:
-        self._rewrite = sys.stdout.isatty()
-        self._packages = 0
-        self._started = time.monotonic()
-
-    def show(self, line: str) -> None:
-        words = line.split()
-        if line.startswith("Collecting "):
-            self._packages += 1
-            self._print(f"{self._packages} packages found, now {words[1]}", minor=True)
-        elif line.lstrip().startswith("Downloading "):
-            self._print(f"downloading {words[1].rpartition('/')[2]} {' '.join(words[2:])}", minor=True)
-        elif line.startswith("Installing collected packages"):
-            self._print(f"copying {self._packages} packages into {VENV.name}")
-
-    def finish(self) -> None:
-        if self._rewrite:
-            print("\r\033[K", end="")
-
-    def _print(self, message: str, *, minor: bool = False) -> None:
-        text = f"Installing ({time.monotonic() - self._started:3.0f} s): {message}"
-        if self._rewrite:
-            print(f"\r\033[K{text[: shutil.get_terminal_size().columns - 1]}", end="", flush=True)
-        elif not minor:
-            print(text, flush=True)
-
-
 def set_up(extras: frozenset[str], tier: str = "quick") -> None:
-    """Install missing system packages, then the project and `extras` into `.venv`. Raises SetupError."""
+    """Install missing system packages, then the project and `extras` into `.venv`.
+
+    The system, Python and free space are checked first, so that nothing is downloaded in vain.
+
+    Raises:
+        SetupError: A check or a step failed. The next call repeats only the unfinished steps.
+    """
+    check_system(*current_system())
     check_python(sys.version_info[:2], sys.executable, shutil.which)
-    sys.path.append(str(ROOT))  # for the project's list of system libraries
-    if packages := missing_system_packages(tier):
-        purpose = "its Qt user interface" if tier == "quick" else "Qt and these tests"
-        print(f"LMS Desktop needs these system packages for {purpose}: {' '.join(packages)}", flush=True)
-        install_system_packages(packages, as_root=os.geteuid() == 0)
+    check_interpreter()
     present = installed_extras() if venv_python().exists() else None
     missing = {"", *extras} if present is None else extras - present
-    if not missing:
-        return
     check_folder(ROOT, sum(DISK_MB[name] for name in missing) * MEGABYTE, shutil.disk_usage(ROOT).free)
-    make_venv()
-    INSTALL_MARKER.unlink(missing_ok=True)
-    wanted = extras | (present or frozenset())
-    size = sum(DOWNLOAD_MB[name] for name in missing)
-    print(f"Installing Python packages (a download of up to about {size:,} MB).", flush=True)
-    install(wanted)
-    INSTALL_MARKER.write_text(json.dumps({"fingerprint": fingerprint(), "extras": sorted(wanted)}), "utf-8")
+    LOG.unlink(missing_ok=True)
+
+    sys.path.append(str(ROOT))  # for the project's list of system libraries
+    if packages := missing_system_packages(tier):
+        print(f"LMS Desktop needs these system packages: {' '.join(packages)}", flush=True)
+        install_system_packages(packages, as_root=os.geteuid() == 0)
+    if missing:
+        make_venv()
+        size = sum(DOWNLOAD_MB[name] for name in missing)
+        print(f"Installing Python packages (a download of up to about {size:,} MB).", flush=True)
+        wanted = extras | (present or frozenset())
+        INSTALL_MARKER.unlink(missing_ok=True)
+        install(wanted)
+        marker = {"fingerprint": fingerprint(), "extras": sorted(wanted)}
+        INSTALL_MARKER.write_text(json.dumps(marker), "utf-8")
+    prepare_resources()
 
 
 def demo_extras(arguments: list[str]) -> frozenset[str]:
@@ -402,21 +476,34 @@ def demo_extras(arguments: list[str]) -> frozenset[str]:
 
 def demo(arguments: list[str]) -> int:
     set_up(demo_extras(arguments))
-    run("python", str(ROOT / "packaging" / "strings.py"), "--compile")
-    run("python", str(ROOT / "packaging" / "mathjax.py"))
     return run(*PROGRAM, "demo", "--download-encoder", "--constraints", str(CONSTRAINTS), *arguments)
+
+
+def prepare_tier(tier: str) -> None:
+    """Install and build what the checks of a tier need, and nothing else. Raises SetupError."""
+    set_up(frozenset({"dev", "gpu", "served"} if tier in ("llm", "all") else {"dev"}), tier)
+    if tier != "lint":
+        # Compile the product during the download. Otherwise every test worker would compile the same modules.
+        with start_captured(in_venv("python", "-m", "compileall", "-qq", "lms_desktop")):
+            require_encoder()
+    if tier in ("integration", "all"):
+        print("Checking the Python sandbox (a build of about a minute the first time).", flush=True)
+        run_step(in_venv(*PROGRAM, "autograde", "--prepare"), "Could not build the Python sandbox")
+    if tier in ("llm", "all"):
+        print("The tests download small language models (about 1 GB) once.")
+    if tier == "all":
+        print("The full tier also downloads Wine and Windows wheels once.")
+        if sys.platform == "linux":
+            os.nice(BACKGROUND_NICENESS)
 
 
 def test(arguments: list[str], tier: str) -> int:
     """Run every check of a tier, even after one has failed. Then list the other tiers and the failures."""
-    set_up(frozenset({"dev", "gpu", "served"} if tier == "all" else {"dev"}), tier)
-    require_encoder()
-    if tier == "all":
-        print("The full tier also downloads Wine, Windows wheels and a language model (about 1 GB) once.")
-        if sys.platform == "linux":
-            os.nice(BACKGROUND_NICENESS)
-    checks = {name: start_check(*command) for name, command in CHECKS.items() if tier != "integration"}
-    statuses = {"Python sandbox": 1} if run(*PROGRAM, "autograde", "--prepare") else {}
+    prepare_tier(tier)
+    checks = {}
+    if tier in ("lint", "all"):
+        checks = {name: start_captured(in_venv(*command)) for name, command in CHECKS.items()}
+    statuses = {}
     for number, (name, options) in enumerate(TIERS[tier].items()):
         print(f"\n== {name}", flush=True)
         append = ["--cov-append"] if number else []
@@ -436,7 +523,8 @@ def test(arguments: list[str], tier: str) -> int:
 
 
 def tier_command(tier: str) -> str:
-    return "python3 packaging/bootstrap.py test" + ("" if tier == "quick" else f" --{tier}")
+    arguments = {"lint": "lint", "quick": "test"}.get(tier, f"test --{tier}")
+    return f"python3 packaging/bootstrap.py {arguments}"
 
 
 def explore(arguments: list[str], tier: str) -> int:
@@ -448,10 +536,17 @@ def explore(arguments: list[str], tier: str) -> int:
     return status
 
 
-def start_check(*command: str) -> subprocess.Popen[str]:
-    """Start a static check in the background."""
+def start_captured(command: Sequence[str]) -> subprocess.Popen[str]:
+    """Start a command in the source folder, with its output and errors on one pipe."""
     return subprocess.Popen(
-        in_venv(*command), cwd=ROOT, env=environment(), stdout=PIPE, stderr=STDOUT, text=True
+        command,
+        cwd=ROOT,
+        env=environment(),
+        stdin=DEVNULL,
+        stdout=PIPE,
+        stderr=STDOUT,
+        encoding="utf-8",
+        errors="replace",
     )
 
 
@@ -490,12 +585,13 @@ def main(arguments: list[str]) -> int:
     subparsers.add_parser(
         "demo", add_help=False, help="run a demo school; further arguments go to `lms-desktop demo`"
     )
-    for name, summary in (("test", "run the checks"), ("explore", "run them with a random seed and order")):
+    subparsers.add_parser("lint", help=f"check {TIER_CONTENTS['lint']}")
+    for name, summary in (("test", "run the tests"), ("explore", "run them with a random seed and order")):
         testing = subparsers.add_parser(
             name, help=f"{summary}; further arguments go to pytest", allow_abbrev=False
         )
         tiers = testing.add_mutually_exclusive_group()
-        for tier in ("integration", "all"):
+        for tier in ("integration", "llm", "all"):
             tiers.add_argument(
                 f"--{tier}", dest="tier", action="store_const", const=tier, help=TIER_CONTENTS[tier]
             )
@@ -506,10 +602,17 @@ def main(arguments: list[str]) -> int:
     try:
         if options.command == "demo":
             return demo(rest)
+        if options.command == "lint":
+            return test(rest, "lint")
         rest = [*COVERAGE, *rest] if options.coverage else rest
         return (test if options.command == "test" else explore)(rest, options.tier or "quick")
     except SetupError as error:
         print(error, file=sys.stderr)
+        return 2
+    except OSError as error:  # for example, the log cannot be written
+        print(
+            f"Set-up failed: {error}\n{explain(str(error)) or 'Correct that and try again.'}", file=sys.stderr
+        )
         return 2
     except KeyboardInterrupt:
         return 130

@@ -6,6 +6,7 @@ import os
 import signal
 import subprocess
 import sys
+import warnings
 from pathlib import Path
 
 import mathjax
@@ -14,13 +15,14 @@ import strings
 import zmq
 from hypothesis import HealthCheck, settings
 
+from lms_desktop.sandbox import process as sandbox_process
 from lms_desktop.system import subprocesses
 from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.views import load_qt
 from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
 from tests.support.fork_server import ForkedPopen
 from tests.support.templates import Templates
-from tests.tiers import may_have_quick_tests, tier_of
+from tests.tiers import may_have_tests, tier_of
 
 gc.set_threshold(50_000)  # imports allocate many objects but little garbage
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
@@ -32,12 +34,14 @@ os.environ.setdefault("LMS_DESKTOP_ENCODER", "onnx")  # the same backend whether
 os.environ |= {"LANGUAGE": "en", "LC_ALL": "C.UTF-8"}  # tests assert on English text
 signal.signal(signal.SIGINT, signal.default_int_handler)  # background jobs inherit SIG_IGN
 if sys.platform == "win32":  # the default proactor loop cannot watch ZeroMQ sockets
+    # Python 3.14 deprecates policies, but nothing else changes the loop of every `asyncio.run` in the tests.
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
 
-    class _SelectorLoopPolicy(asyncio.DefaultEventLoopPolicy):
-        def new_event_loop(self) -> asyncio.AbstractEventLoop:
-            return new_selector_loop()
+        class _SelectorLoopPolicy(asyncio.DefaultEventLoopPolicy):
+            def new_event_loop(self) -> asyncio.AbstractEventLoop:
+                return new_selector_loop()
 
-    asyncio.set_event_loop_policy(_SelectorLoopPolicy())
+        asyncio.set_event_loop_policy(_SelectorLoopPolicy())
 
 # A failing test can leak a ZeroMQ context with open sockets, and pyzmq's finalizer would then block forever.
 # Leave such contexts to process exit.
@@ -48,7 +52,9 @@ DEFAULT_SEED = 1
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--rewrite", action="store_true", help="regenerate the files of expected results")
-    parser.addoption("--tier", choices=("quick", "integration"), help="run one tier; see tests/tiers.py")
+    parser.addoption(
+        "--tier", choices=("lint", "quick", "integration", "llm"), help="run one tier; see tests/tiers.py"
+    )
     parser.addoption("--seed", type=int, help="replace the fixed seed of randomised tests and Hypothesis")
 
 
@@ -69,9 +75,15 @@ def pytest_configure(config: pytest.Config) -> None:
     settings.load_profile("lms")
 
 
-def pytest_sessionstart() -> None:
+def pytest_sessionstart(session: pytest.Session) -> None:
     strings.compile_catalogues()
     mathjax.install()
+    if session.config.getoption("tier") == "quick":
+        vars(sandbox_process)["prepare_image"] = _refuse_sandbox
+
+
+def _refuse_sandbox(*_arguments: object) -> Path:
+    raise AssertionError("Building the sandbox takes over a minute. Move this test to the integration tier.")
 
 
 @pytest.fixture(scope="session")
@@ -82,8 +94,8 @@ def seed(pytestconfig: pytest.Config) -> int:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    if config.getoption("tier") == "quick" and collection_path.match("test_*.py"):
-        return not may_have_quick_tests(collection_path) or None
+    if collection_path.match("test_*.py") and not may_have_tests(collection_path, config.getoption("tier")):
+        return True
     return None
 
 

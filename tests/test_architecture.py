@@ -15,6 +15,8 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.version import Version
 
+pytestmark = pytest.mark.lint
+
 ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "lms_desktop"
 MODULES = sorted(PACKAGE.rglob("*.py"))

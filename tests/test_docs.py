@@ -12,6 +12,8 @@ import pytest
 
 from lms_desktop.cli import main
 
+pytestmark = pytest.mark.lint
+
 ROOT = Path(__file__).parents[1]
 FINDINGS_INDEX = ROOT / "findings" / "README.md"
 DOCUMENTS = [

@@ -45,6 +45,7 @@ def _french() -> Iterator[None]:
     i18n.set_language("en")
 
 
+@pytest.mark.lint
 def test_catalogues_are_valid() -> None:
     assert list(strings.problems()) == []
 
@@ -121,6 +122,7 @@ def test_translated_date_patterns_show_the_day_and_the_year(tag: str) -> None:
         i18n.set_language("en")
 
 
+@pytest.mark.lint
 def test_french_has_no_break_spaces_before_double_punctuation() -> None:
     catalog = strings.read(next(path for path in strings.languages() if path.parts[-3] == "fr"))
     texts = [text for message in catalog if message.id for text in strings._texts(message.string)]
@@ -167,6 +169,7 @@ def unmarked(source: str) -> Iterator[tuple[int, str]]:
             yield node.lineno, text
 
 
+@pytest.mark.lint
 def test_all_ui_strings_are_marked_for_translation() -> None:
     offenders = [
         f"{path.relative_to(ROOT)}:{line}: {text!r}"
@@ -218,6 +221,7 @@ CLASS_AS_CLUSTER = re.compile(
 """To instructors, "the class" means the students, so it must not refer to the cluster."""
 
 
+@pytest.mark.lint
 def test_the_word_class_never_refers_to_the_cluster(codes: list[CodeType]) -> None:
     for code in codes:  # includes untranslated messages
         for text in _texts(code.co_consts):
@@ -231,6 +235,7 @@ def test_the_word_class_never_refers_to_the_cluster(codes: list[CodeType]) -> No
             assert ("class" in english.lower()) >= bool(re.search(r"\bclasses?\b", translated)), english
 
 
+@pytest.mark.lint
 def test_no_local_variable_shadows_gettext(codes: list[CodeType]) -> None:
     offenders = [
         f"{code.co_filename}:{code.co_firstlineno}"

@@ -1,14 +1,15 @@
-"""Assigns every test to exactly one tier: quick, integration or full.
+"""Assigns every test to exactly one tier: lint, quick, integration, llm or full.
 
 A test is quick unless it is marked `integration` or is under one of `INTEGRATION_PATHS`. The marker `smoke`
-returns such a test to the quick tier. `FULL_TIER_MARKERS` take precedence over both.
+returns such a test to the quick tier. The markers in `TIER_BY_MARKER` take precedence over both.
 """
 
 from collections.abc import Set
 from pathlib import Path
 
 TESTS = Path(__file__).parent
-FULL_TIER_MARKERS = frozenset({"slow", "llm", "installer", "windows"})
+TIER_BY_MARKER = {"installer": "full", "windows": "full", "llm": "llm", "slow": "full", "lint": "lint"}
+"""If a test has several of these markers, the first one decides."""
 INTEGRATION_PATHS = (
     "bench/",
     "cli/test_admin.py",
@@ -31,6 +32,7 @@ INTEGRATION_PATHS = (
     "node/recovery/",
     "node/replication/",
     "node/snapshots/",
+    "node/storage/test_large_segments.py",
     "node/test_",
     "node/transport/",
     "node/tutoring/",
@@ -53,13 +55,18 @@ INTEGRATION_PATHS = (
 
 def tier_of(path: Path, markers: Set[str] = frozenset()) -> str:
     """Return the tier of a test in the file `path` that has these markers."""
-    if markers & FULL_TIER_MARKERS:
-        return "full"
+    for marker, tier in TIER_BY_MARKER.items():
+        if marker in markers:
+            return tier
     name = path.as_posix().removeprefix(f"{TESTS.as_posix()}/")
     is_integration = "integration" in markers or name.startswith(INTEGRATION_PATHS)
     return "integration" if is_integration and "smoke" not in markers else "quick"
 
 
-def may_have_quick_tests(path: Path) -> bool:
-    """Return whether the quick tier needs to import a test file."""
-    return tier_of(path) == "quick" or "mark.smoke" in path.read_text("utf-8")
+def may_have_tests(path: Path, tier: str) -> bool:
+    """Return whether a run of the tier needs to import a test file. Importing all of them is slow."""
+    if tier == "quick":
+        return tier_of(path) == "quick" or "mark.smoke" in path.read_text("utf-8")
+    if tier == "lint":
+        return "mark.lint" in path.read_text("utf-8")
+    return True

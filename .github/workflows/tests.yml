@@ -19,7 +19,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, windows-2025]
-        python: ["3.11", "3.13"]
+        python: ["3.11", "3.14"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     steps:
@@ -33,7 +33,9 @@ jobs:
           python-version: ${{ matrix.python }}
           cache: pip
           cache-dependency-path: packaging/constraints.txt
-      - name: Lint, types and quick tests
+      - name: Lint and types
+        run: python packaging/bootstrap.py lint
+      - name: Quick tests
         run: python packaging/bootstrap.py test
       - name: Integration tests
         run: python packaging/bootstrap.py test --integration

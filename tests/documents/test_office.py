@@ -124,6 +124,21 @@ def test_paragraph_that_crosses_a_page_break_is_split_between_sentences() -> Non
     assert paginate(text, printed) == [text[:21], text[21:]]
 
 
+@pytest.mark.real_subprocesses
+def test_preview_shows_the_text_where_office2pdf_is_not_installed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "office2pdf.py").write_text(
+        "open(__file__ + '.tried', 'w').close()\nraise ModuleNotFoundError"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    pages = displayed_pages("", convert_document("a.pptx", files.pptx()).pdf)
+    assert (tmp_path / "office2pdf.py.tried").exists()
+    assert len(pages) == 3
+    assert "A byte has" in pages[0]
+    assert SECRET not in "".join(pages)
+
+
 def install_libreoffice(folder: Path, monkeypatch: pytest.MonkeyPatch, script: str) -> None:
     program = folder / "soffice"
     program.write_text(f"#!/bin/sh\n{script}\n")

@@ -8,15 +8,19 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 from types import ModuleType
 
 import pytest
+from packaging.requirements import Requirement
+from packaging.specifiers import SpecifierSet
 
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, QUANTIZED_MODELS
 
 ROOT = Path(__file__).parents[2]
 SCRIPT = ROOT / "packaging" / "bootstrap.py"
+METADATA = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 
 PROJECT = """
 [build-system]
@@ -54,13 +58,15 @@ sys.exit(7)
 """
 
 
-@pytest.fixture(scope="module")
-def bootstrap() -> ModuleType:
+@pytest.fixture
+def bootstrap(tmp_path: Path) -> ModuleType:
+    """A private copy of the script's module, which logs to a temporary file."""
     spec = importlib.util.spec_from_file_location("bootstrap", SCRIPT)
     assert spec is not None
     assert spec.loader is not None
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
+    vars(module)["LOG"] = tmp_path / "setup.log"
     return module
 
 
@@ -119,21 +125,97 @@ def test_script_parses_on_python_3_8() -> None:
     ast.parse(SCRIPT.read_text("utf-8"), feature_version=(3, 8))
 
 
-@pytest.mark.parametrize("version", [(3, 11), (3, 12), (3, 13)])
+@pytest.mark.parametrize("version", [(3, 11), (3, 12), (3, 13), (3, 14)])
 def test_supported_python_is_accepted(bootstrap: ModuleType, version: tuple[int, int]) -> None:
     bootstrap.check_python(version, "python3", lambda name: None)
 
 
-@pytest.mark.parametrize("version", [(3, 10), (3, 14)])
+@pytest.mark.parametrize("version", [(3, 10), (3, 15)])
 def test_unsupported_python_is_rejected_with_an_alternative(
     bootstrap: ModuleType, version: tuple[int, int]
 ) -> None:
     with pytest.raises(
-        bootstrap.SetupError, match=r"needs Python 3\.11 to 3\.13.*Run this with python3\.12\."
+        bootstrap.SetupError, match=r"needs Python 3\.11 to 3\.14.*Run this with python3\.12\."
     ):
         bootstrap.check_python(version, "python3", lambda name: name if name == "python3.12" else None)
     with pytest.raises(bootstrap.SetupError, match="Install one of them"):
         bootstrap.check_python(version, "python3", lambda name: None)
+
+
+def test_the_script_and_the_package_support_the_same_pythons(bootstrap: ModuleType) -> None:
+    minors = [minor for minor in range(30) if f"3.{minor}" in SpecifierSet(METADATA["requires-python"])]
+    assert minors == list(range(bootstrap.MIN_PYTHON[1], bootstrap.MAX_PYTHON[1] + 1))
+
+
+@pytest.mark.parametrize(
+    "system",
+    [
+        ("Linux with glibc", "2.34", "x86_64"),
+        ("Linux with glibc", "2.41", "aarch64"),
+        ("Windows", "10.0.26100", "amd64"),
+        ("macOS", "15.0.1", "arm64"),
+    ],
+)
+def test_supported_system_is_accepted(bootstrap: ModuleType, system: tuple[str, str, str]) -> None:
+    bootstrap.check_system(*system)
+
+
+@pytest.mark.parametrize(
+    "system",
+    [
+        ("Linux with glibc", "2.31", "x86_64"),
+        ("Linux with glibc", "2.36", "aarch64"),
+        ("Linux with glibc", "2.41", "32-bit Python"),
+        ("Linux with another C library", "", "x86_64"),
+        ("Windows", "10.0.26100", "arm64"),
+        ("macOS", "14.7", "arm64"),
+        ("macOS", "15.1", "x86_64"),
+    ],
+)
+def test_unsupported_system_is_rejected_before_any_step_runs(
+    bootstrap: ModuleType,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    system: tuple[str, str, str],
+) -> None:
+    monkeypatch.setattr(bootstrap, "current_system", lambda: system)
+    monkeypatch.setattr(subprocess, "Popen", lambda command, **_: pytest.fail(f"ran {command}"))
+    assert bootstrap.main(["demo"]) == 2
+    problem, *advice = capsys.readouterr().err.splitlines()
+    assert all(part in problem for part in system)
+    assert "  macOS 15 or later on arm64" in advice
+
+
+def test_free_threaded_python_is_rejected(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("sysconfig.get_config_var", {"Py_GIL_DISABLED": 1}.get)
+    with pytest.raises(bootstrap.SetupError, match="standard build of CPython"):
+        bootstrap.check_interpreter()
+
+
+@pytest.mark.parametrize(
+    ("system", "machine", "has_wheel"),
+    [
+        ("linux", "x86_64", True),
+        ("linux", "aarch64", False),
+        ("win32", "AMD64", True),
+        ("darwin", "arm64", True),
+    ],
+)
+def test_office2pdf_is_required_only_where_it_has_a_wheel(system: str, machine: str, has_wheel: bool) -> None:
+    (marker,) = (Requirement(text).marker for text in METADATA["dependencies"] if "office2pdf" in text)
+    assert marker is not None
+    assert marker.evaluate({"sys_platform": system, "platform_machine": machine}) == has_wheel
+
+
+def test_a_failed_step_prints_nothing_and_names_its_log(
+    bootstrap: ModuleType, capfd: pytest.CaptureFixture[str]
+) -> None:
+    command = [sys.executable, "-uc", "print('listing'.upper()); raise SystemExit('the reason')"]
+    with pytest.raises(bootstrap.SetupError) as failure:
+        bootstrap.run_step(command, "The step failed")
+    assert str(failure.value) == f"The step failed: the reason\nThe full output is in {bootstrap.LOG}"
+    assert "LISTING" in bootstrap.LOG.read_text("utf-8")
+    assert capfd.readouterr() == ("", "")
 
 
 def test_demo_installs_the_backend_of_its_model(bootstrap: ModuleType) -> None:
@@ -164,7 +246,6 @@ def test_torch_cpu_build_is_preferred_without_a_gpu(
 def test_pip_installs_the_project_if_it_has_a_mirror_or_uv_fails(
     bootstrap: ModuleType,
     monkeypatch: pytest.MonkeyPatch,
-    tmp_path: Path,
     setting: str,
     uv_status: int,
     expected: list[str],
@@ -175,9 +256,10 @@ def test_pip_installs_the_project_if_it_has_a_mirror_or_uv_fails(
     monkeypatch.setenv(setting, "1")
     installed: list[str] = []
     monkeypatch.setattr(bootstrap, "VENV", Path(sys.prefix))
-    monkeypatch.setattr(bootstrap, "LOG", tmp_path / "log")
     monkeypatch.setattr(bootstrap, "pip_install", lambda *arguments: installed.append(arguments[-1]))
-    monkeypatch.setattr(bootstrap, "run", lambda *_, **__: uv_status)
+    monkeypatch.setattr(
+        bootstrap, "run_logged", lambda command: subprocess.CompletedProcess(command, uv_status)
+    )
     bootstrap.install(frozenset())
     assert installed == expected
 
@@ -211,8 +293,10 @@ def test_apt_runs_directly_as_root_and_otherwise_through_sudo(
     bootstrap: ModuleType, capfd: pytest.CaptureFixture[str], as_root: bool
 ) -> None:
     bootstrap.install_system_packages(["libegl1"], as_root=as_root)
-    *notice, update, install = capfd.readouterr().out.splitlines()
-    assert ("administrator rights" in "".join(notice)) is not as_root
+    notice = capfd.readouterr().out
+    assert ("administrator rights" in notice) is not as_root
+    assert "apt-get" not in notice, "apt's listing belongs in the log"
+    update, install = (line for line in bootstrap.LOG.read_text("utf-8").splitlines() if line[0] != "$")
     assert "apt-get update" in update
     assert install.startswith("apt-get install" if as_root else "sudo apt-get install")
     assert "libegl1" in install

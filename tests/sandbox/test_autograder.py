@@ -33,7 +33,6 @@ def make_autograder(sandbox: Sandbox, cases: list[CodeTest], limits: RunLimits |
     return Autograder(sandbox, CodeTestSuite(tuple(cases)), limits=limits)
 
 
-@pytest.mark.smoke
 def test_unit_tests_each_get_a_result(sandbox: Sandbox, subtests: pytest.Subtests) -> None:
     case = CodeTest(CaseKind.UNIT, "test_a.py", UNIT_TESTS, points=300)
     autograder = make_autograder(sandbox, [case], limits=RunLimits(fuel=2 * 10**9))

@@ -128,6 +128,7 @@ def _run_libreoffice(data: bytes, extension: str, target: str, parent: str) -> b
 
 
 def _run_office2pdf(package: OfficePackage) -> bytes:
+    """Raises ImportError on Arm Linux, which has no office2pdf. The caller then tries the text engine."""
     import office2pdf
     import office2pdf._native  # otherwise imported by name, which PyInstaller cannot see
 

@@ -31,6 +31,7 @@ def alarm_call_sites() -> list[tuple[Alarm, set[str | None], str]]:
     ]
 
 
+@pytest.mark.lint
 def test_alarms_are_raised_with_the_parameters_of_their_messages() -> None:
     for alarm, values, location in alarm_call_sites():
         placeholders = {name for _, name, _, _ in string.Formatter().parse(alarm.message) if name}

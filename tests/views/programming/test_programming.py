@@ -82,7 +82,6 @@ def autograde(grader: Actor, assignment: int) -> list[int | None]:
     return [row.latest_grade and row.latest_grade.points for row in grading_list.rows if row.versions]
 
 
-@pytest.mark.smoke
 def test_tests_are_autosaved_validated_and_added_to_the_rubric(grader: Actor, tmp_path) -> None:
     open_tests(grader)
     grader.type("suite.text", "2")
@@ -127,6 +126,7 @@ def test_one_point_is_singular() -> None:
 
 
 @pytest.mark.parametrize(("grading", "points"), [(GradingType.POINTS, 100), (GradingType.UNGRADED, 0)])
+@pytest.mark.smoke
 def test_tests_of_a_draft_are_published_with_it(grader: Actor, scenario, grading, points: int) -> None:
     room = scenario.classroom
     session, course = room.instructor, room.course
