@@ -9,6 +9,7 @@ from contextvars import ContextVar
 
 from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
 from lms_desktop.school import deadlines
+from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 from lms_desktop.text.folding import fold_digits
 
@@ -43,15 +44,10 @@ def absolute_dates() -> Iterator[None]:
         _is_for_later.reset(token)
 
 
-def format_no_work(*, is_on_paper: bool) -> str:
-    """Say why students have nothing to submit, as a phrase in lower case."""
-    return _("on paper") if is_on_paper else _("nothing to submit")
-
-
-def format_unsubmitted(due: int, zone: str, now_ms: int, *, is_topic: bool = False) -> str:
+def format_unsubmitted(due: int, zone: str, now_ms: int, kind: WorkKind) -> str:
     """Return the status of work that is not submitted, which is normally the time left."""
     if due == NO_DUE_DATE or _is_for_later.get():
-        return _("not posted") if is_topic else _("not submitted")
+        return _("not posted") if kind.has_posts else _("not submitted")
     return deadlines.format_time_left(due, now_ms, zone)
 
 

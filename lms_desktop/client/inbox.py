@@ -323,11 +323,11 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
             title = _("Resubmission requested: “{title}”")
             timestamp = row.released_at or 0
         elif row.assignment in unseen:
-            title = _new_work_title(row)
+            title = _(row.kind.wording.announcement)
             timestamp = unseen[row.assignment]
         else:
             continue
-        kind = InboxKind.DISCUSSION if row.is_topic else InboxKind.ASSIGNMENT
+        kind = InboxKind.DISCUSSION if row.kind.has_posts else InboxKind.ASSIGNMENT
         title = title.format(title=row.title)
         key = (kind, row.assignment, row.submission)
         items = returned if row.needs_resubmission else new
@@ -339,12 +339,6 @@ async def _assignment_items(session: Session, outstanding: Sequence[SubmissionSt
         *_group_by_course(assignments, lambda n: ngettext("{n} new assignment", "{n} new assignments", n)),
         *_group_by_course(topics, lambda n: ngettext("{n} new discussion", "{n} new discussions", n)),
     ]
-
-
-def _new_work_title(row: SubmissionStatusRow) -> str:
-    if row.is_on_paper:
-        return _("New test on paper: “{title}”")
-    return _("New discussion: “{title}”") if row.is_topic else _("New assignment: “{title}”")
 
 
 async def _report_card_items(session: Session) -> list[InboxItem]:

@@ -12,7 +12,6 @@ from lms_desktop.client.formatting import (
     format_availability,
     format_due,
     format_last_deadline,
-    format_no_work,
     format_schedule,
     format_size,
     now_ms,
@@ -23,7 +22,6 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.tutor import DocumentStatus, IndexState
 from lms_desktop.school.courses.plan_items import ItemKind, ItemSummary
 from lms_desktop.school.deadlines import DeadlineSource, has_passed
-from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
 KINDS = {
     ItemKind.PAGE: (N_("Page"), "page"),
@@ -48,11 +46,6 @@ def item_icon(item: PlanItem) -> str:
     """Return the name of an item's icon."""
     is_recording = item.kind is ItemKind.FILE and file_type(item.summary.text) is FileType.MEDIA
     return "video" if is_recording else KINDS[item.kind][1]
-
-
-def work_icon(status: SubmissionStatusRow) -> str:
-    """Return the name of the icon for a student's assignment or discussion."""
-    return "discussion" if status.is_topic else "assignment"
 
 
 @dataclass
@@ -103,7 +96,7 @@ class PlanLabels:
         if course.teaches and item.summary.selected_only:
             parts.append(_("assigned to nobody") if item.needs_selection else _("for selected students"))
         if course.teaches and not item.summary.expects_work:
-            parts.append(format_no_work(is_on_paper=item.summary.is_on_paper))
+            parts.append(_(item.summary.work_kind.wording.no_work_phrase))
         elif course.is_staff and course.students and item.record and not item.archived:
             parts.append(
                 _format_submitted(item, count)

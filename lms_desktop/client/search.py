@@ -168,7 +168,7 @@ async def _content_entries(session: Session, course: CourseRow, unlisted: set[in
     entries = [_entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)]
     for row in await session.query(list_assignments, course.course):
         if sees_everything or not (row.archived or row.assignment in unlisted):
-            kind = SearchKind.DISCUSSION if row.content.is_topic else SearchKind.ASSIGNMENT
+            kind = SearchKind.DISCUSSION if row.content.kind.has_posts else SearchKind.ASSIGNMENT
             entries.append(_entry(kind, row.assignment, course, row.content.title, row.content.text))
     for material in await session.query(list_materials, course.course, session.person.number):
         if sees_everything or not material.archived:

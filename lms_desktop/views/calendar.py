@@ -236,6 +236,5 @@ class CalendarPage(Page):
 
 
 def _describe_kind(content: Assignment) -> str:
-    if content.is_on_paper:
-        return _("On paper")
-    return _("Discussion") if content.is_topic else ""
+    tag = content.kind.wording.tag
+    return _(tag) if tag else ""

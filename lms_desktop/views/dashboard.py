@@ -17,14 +17,12 @@ from lms_desktop.client.formatting import (
     format_datetime,
     format_due,
     format_full_date,
-    format_no_work,
     format_time_ago,
     now_ms,
 )
 from lms_desktop.client.grading.rewrap import RewrapApproval
 from lms_desktop.client.machines.machines import load_space_warning
 from lms_desktop.client.messages.threads import ThreadSummary
-from lms_desktop.client.plan_labels import work_icon
 from lms_desktop.client.tutor.practice_results import send_results
 from lms_desktop.client.tutor.reviews import DueReview, load_due_reviews
 from lms_desktop.i18n import N_, _, ngettext
@@ -97,10 +95,10 @@ def _list_card(
 def _format_received(item: GradingSummaryRow) -> str:
     if item.expects_work:
         text = _("{submitted} of {enrolled} submitted")
-    elif item.is_on_paper and item.submitted:
+    elif item.kind.has_scripts and item.submitted:
         text = _("{submitted} of {enrolled} scanned")
     else:
-        return format_no_work(is_on_paper=item.is_on_paper)
+        return _(item.kind.wording.no_work_phrase)
     return text.format(submitted=item.submitted, enrolled=item.enrolled)
 
 
@@ -336,7 +334,7 @@ class TeachingDashboard(DashboardPage):
             f"dashboard.missing.{first.assignment}",
             first.title,
             _subtitle(first.course_title, names),
-            leading=self.course_icon(work_icon(first), first.course),
+            leading=self.course_icon(first.kind.wording.icon, first.course),
             trailing=(pill(students, "danger"),),
             accessible_name=_("{title}: no submission from {students} ({names})").format(
                 title=first.title, students=students, names=names
@@ -482,12 +480,12 @@ class StudentDashboard(DashboardPage):
             tone = ""
         elif item.due == deadlines.NO_DUE_DATE:
             time_left = ""
-        note = "" if item.expects_work else format_no_work(is_on_paper=item.is_on_paper)
+        note = "" if item.expects_work else _(item.kind.wording.no_work_phrase)
         return list_row(
             f"dashboard.due.{item.assignment}",
             item.title,
             _subtitle(item.course_title, due, note),
-            leading=self.course_icon(work_icon(item), item.course),
+            leading=self.course_icon(item.kind.wording.icon, item.course),
             trailing=(pill(time_left, tone),) if time_left else (),
             accessible_name=", ".join(filter(None, (time_left, item.title, item.course_title, due))),
             wrap=True,

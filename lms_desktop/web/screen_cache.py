@@ -50,7 +50,7 @@ def storable_badges(
     """
     if status is None or (status.released is None and not status.needs_resubmission and not status.exempt):
         return badges
-    done = _("Posted") if status.is_topic else _("Submitted")
+    done = _("Posted") if status.kind.has_posts else _("Submitted")
     return [] if status.submission is None else [(done, "success")]
 
 

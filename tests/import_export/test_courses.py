@@ -195,7 +195,9 @@ def test_forums_become_topics_with_their_points_dates_and_category(read: Read) -
     backup.files["scales.xml"] = f'<scales><scale id="4">{tags(scale="No,Yes")}</scale></scales>'
     model = read(backup.finish())
     topics = {
-        item.title: item.assignment for item in model.items if item.assignment and item.assignment.is_topic
+        item.title: item.assignment
+        for item in model.items
+        if item.assignment and item.assignment.kind.has_posts
     }
     assert {title: (topic.points, topic.grading) for title, topic in topics.items()} == {
         "Debate": (1500, GradingType.POINTS),
@@ -547,7 +549,7 @@ def test_canvas_declares_nothing_to_submit_and_an_export_keeps_that(read: Read, 
         essay = find(model, "Essay").assignment
         assert essay
         assert (essay.expects_work, essay.points) == ("online" in types, 750)
-        assert essay.is_on_paper == (types == "on_paper")
+        assert essay.kind.has_scripts == (types == "on_paper")
 
 
 def test_a_closing_date_before_the_due_date_is_reported(read: Read, backup: MoodleBackup) -> None:

@@ -31,7 +31,7 @@ from lms_desktop.client.courses.versions import (
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
-from lms_desktop.client.formatting import format_no_work, format_unsubmitted
+from lms_desktop.client.formatting import format_unsubmitted
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ActivateCourses
@@ -492,13 +492,13 @@ def format_assignment_status(status: SubmissionStatusRow, now: int, zone: str) -
     if status.is_graded:
         return _("graded")
     if status.submission is not None:
-        return _("posted") if status.is_topic else _("submitted")
+        return _("posted") if status.kind.has_posts else _("submitted")
     if status.held is not None:
         return _("waiting to be accepted")
     if not status.expects_work:
-        return format_no_work(is_on_paper=status.is_on_paper)
+        return _(status.kind.wording.no_work_phrase)
     if status.is_waived:
         return _("not required")
     if status.is_voluntary:
         return _("optional")
-    return format_unsubmitted(status.due, zone, now, is_topic=status.is_topic)
+    return format_unsubmitted(status.due, zone, now, status.kind)

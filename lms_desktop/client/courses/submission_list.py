@@ -78,7 +78,7 @@ class SubmissionList:
         """Classify a student's submission as of `now_ms`."""
         if status.exempt:
             return SubmissionState.EXEMPT if status.is_assigned else SubmissionState.NOT_ASSIGNED
-        if status.is_on_paper:
+        if status.kind.has_scripts:
             return _paper_state(status)
         if status.timing is None and not status.expects_work:
             return SubmissionState.NOTHING_TO_SUBMIT

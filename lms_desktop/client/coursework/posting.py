@@ -301,7 +301,7 @@ def _undated(item: _Stored) -> object:
         return item.content
     content = item.work.content
     if item.work.is_quiz:
-        return content.title, content.text, content.is_on_paper
+        return content.title, content.text, content.kind.has_scripts
     return replace(content, opens=None, due=0, closes=None, zone="")
 
 

@@ -116,7 +116,7 @@ async def load_print_source(session: Session, assignment: int) -> PrintSource:
     """
     submission_list = await load_submission_list(session, assignment=assignment)
     row = submission_list.row
-    if not row.content.is_on_paper:
+    if not row.content.kind.can_print:
         raise InvalidInputError(_("This is not on paper."), hint=_("Change that on the Settings tab first."))
     active = {person.person for person in await session.query(list_people) if person.active}
     students = tuple(status for status in submission_list.statuses if status.student in active)

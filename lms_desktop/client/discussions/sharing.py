@@ -151,7 +151,7 @@ async def _list_scheduled_topics(session: Session, course: int) -> list[tuple[in
     return [
         (draft.number, draft.row.stable_id, draft.content)
         for draft in await list_drafts(session, course=course)
-        if draft.row.scheduled_at and isinstance(draft.content, Assignment) and draft.content.is_topic
+        if draft.row.scheduled_at and isinstance(draft.content, Assignment) and draft.content.kind.has_posts
     ]
 
 

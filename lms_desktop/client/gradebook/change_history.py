@@ -226,7 +226,7 @@ async def _load_work(
 ) -> tuple[list[_Event], dict[int, int | None]]:
     """Return the events of a student's submissions or first post, and their penalty times by ID."""
     number = row.assignment
-    if not row.content.is_topic:
+    if not row.content.kind.has_posts:
         submissions = await session.query(list_assignment_submissions, number, (), (student,))
         times = {version.submission: version.penalty_time for version in submissions}
         return list(_submission_events(submissions)), times

@@ -38,7 +38,7 @@ async def preview_rereading(session: Session, course: int, locale: Locale) -> Re
     """Score the course's quizzes in `locale` without saving anything. Raises like `QuizScorer.load`."""
     quizzes = {}
     for row in await session.query(list_assignments, course):
-        if row.quiz is None or row.quiz.practice or row.archived or row.content.is_on_paper:
+        if row.quiz is None or row.quiz.practice or row.archived or not row.content.kind.has_attempts:
             continue
         scorer = QuizScorer(session, row.assignment)
         before = await scorer.load()

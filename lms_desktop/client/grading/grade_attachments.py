@@ -21,7 +21,7 @@ async def require_unchanged_scripts(
     Raises:
         InvalidInputError: A script has changed since its row was loaded, or cannot be decrypted.
     """
-    if assignment.content.is_on_paper:
+    if assignment.content.kind.has_scripts:
         await require_current_scripts(session, assignment, [_script_release(row) for row in rows])
 
 
@@ -29,7 +29,7 @@ async def release_attachments(
     session: Session, assignment: AssignmentRow, rows: Sequence[GradingRow]
 ) -> None:
     """Release the scripts, annotations and quiz results that go with each row's `grade`."""
-    if assignment.content.is_on_paper:
+    if assignment.content.kind.has_scripts:
         await release_scripts(session, assignment, [_script_release(row) for row in rows])
     else:
         students = {row.student for row in rows}

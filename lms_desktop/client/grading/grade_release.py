@@ -119,7 +119,7 @@ async def preview_release(
         will_release = not reason
         if row.student in conflicts:
             reason = " · ".join(filter(None, (conflicts[row.student], reason)))
-        elif will_release and row.is_on_paper:
+        elif will_release and row.kind.has_scripts:
             reason = " · ".join(_script_warnings(row, has_strays=row.student in strays))
         elif will_release:
             reason = _release_warning(row)
@@ -136,7 +136,7 @@ def _shows_answers_early(grading_list: GradingList, now: int) -> bool:
     quiz = grading_list.row.quiz
     if quiz is None or not quiz.show_answers:
         return False
-    if grading_list.row.content.is_on_paper:
+    if grading_list.row.content.kind.has_scripts:
         return any(map(_may_sit_later, grading_list.rows))
     return any(
         len({version.attempt for version in row.versions}) < quiz.attempts
@@ -156,9 +156,9 @@ def _release_warning(row: GradingRow) -> str:
     if row.held is not None:
         return _("Rejected") if row.is_held_rejected else _("After closing")
     if row.current_submission is None and row.expects_work:
-        return _("not posted") if row.is_topic else _("not submitted")
+        return _("not posted") if row.kind.has_posts else _("not submitted")
     if row.is_outdated:
-        return _("posts not graded") if row.is_topic else _("newer version not graded")
+        return _("posts not graded") if row.kind.has_posts else _("newer version not graded")
     if row.saved_grade is not None and row.saved_grade.returned is not None:
         return _("with returned files")
     return ""

@@ -466,7 +466,7 @@ class _RowBuilder:
             released_submission=grades.rows[status.released].submission if status.released else None,
             has_regrade_request=bool(self.regrades.open_threads(status.student)),
             saved_choice=saved_choice,
-            first_post=status.submission if status.is_topic else None,
+            first_post=status.submission if status.kind.has_posts else None,
             script=self._script_status(status),
         )
         return _with_counted_version(row, choice, is_quiz=self.assignment.quiz is not None)

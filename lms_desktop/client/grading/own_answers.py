@@ -166,7 +166,7 @@ async def load_own_answers(session: Session, row: AssignmentRow) -> list[OwnAnsw
         CannotDecryptError: They are damaged, or staff have yet to restore access after a passphrase reset.
         NodeRequestError: No computer that stores them is reachable.
     """
-    if row.quiz is None or not row.content.is_on_paper:
+    if row.quiz is None or not row.content.kind.has_scripts:
         return []
     quiz, script = await asyncio.gather(
         load_quiz(session, row.assignment),

@@ -70,7 +70,7 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
     if entry.exempt:
         return _("Selected students") if entry.selected_only else _("Exempt"), ""
     if entry.submission is not None:
-        on_time = _("Posted") if entry.is_topic else _("Submitted")
+        on_time = _("Posted") if entry.kind.has_posts else _("Submitted")
         return (_("Late"), "warning") if entry.is_late else (on_time, "")
     if entry.held is not None:
         return _("Rejected") if entry.is_held_rejected else _("After closing"), "warning"
@@ -79,14 +79,14 @@ def status_badge(entry: StudentGradeEntry) -> tuple[str, str]:
 
 def _unsubmitted_badge(entry: StudentGradeEntry) -> tuple[str, str]:
     if not entry.expects_work:
-        return _("On paper") if entry.is_on_paper else _("Nothing to submit"), ""
+        return _(entry.kind.wording.no_work_badge), ""
     if entry.is_practice:
         return _("Practice"), ""
     if entry.is_waived or entry.is_voluntary:
         return _("Not required"), ""
     if entry.is_missing(now_ms()):
         return _("Missing"), "danger"
-    return _("Not posted") if entry.is_topic else _("Not submitted"), ""
+    return _("Not posted") if entry.kind.has_posts else _("Not submitted"), ""
 
 
 def format_score(entry: StudentGradeEntry) -> str:

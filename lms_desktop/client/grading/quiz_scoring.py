@@ -170,7 +170,7 @@ class QuizResults:
     @property
     def students(self) -> Collection[int]:
         """The IDs of the students who have submitted an attempt, or have a script that can be scored."""
-        return self.scripts.sources.keys() if self.quiz.is_on_paper else self.histories.keys()
+        return self.scripts.sources.keys() if self.quiz.kind.has_scripts else self.histories.keys()
 
     def sources(self, student: int) -> list[ResponseSource]:
         """Return a student's script, or the submitted versions of their readable attempts, oldest first."""
@@ -313,7 +313,7 @@ class QuizResults:
 
         `QuizScorer.accept_rereading` saves them. Answers that were graded by hand keep their points.
         """
-        if not locale.tag or self.quiz.is_on_paper or self.quiz.settings.practice:
+        if not locale.tag or not self.quiz.kind.has_attempts or self.quiz.settings.practice:
             return self
         marks = {}
         for source in (source for row in self.active_rows for source in self.sources(row.student)):
@@ -372,7 +372,7 @@ def _grade_with(row: GradingRow, attempts: AttemptScores, grader: int) -> GradeC
     If `attempts` is empty, the score and any manual adjustment are removed, but the feedback stays.
     """
     grade = row.latest_grade or GradeContent()
-    is_zero_for_absence = row.is_on_paper and grade.points == 0 and not saved_attempts(row)
+    is_zero_for_absence = row.kind.has_scripts and grade.points == 0 and not saved_attempts(row)
     if row.has_stale_zero or is_zero_for_absence:  # it must not become the score of work that awaits review
         grade = structs.replace(grade, points=None)
     criterion = Criterion(
@@ -472,7 +472,7 @@ class QuizScorer:
             )
             histories = await self._load_histories(quiz, grading_list, None if reread else last)
             scripts = QuizScripts()
-            if quiz.is_on_paper:
+            if quiz.kind.has_scripts:
                 students = {row.student for row in grading_list.rows}
                 scripts = await self._scripts.load(quiz, question_set, students)
             results = QuizResults(
@@ -654,12 +654,12 @@ class QuizScorer:
             session = self._session
             results = await self.load(reread=reread)
             quiz = results.quiz
-            rows = [row for row in results.grading_list.rows if row.has_submitted or quiz.is_on_paper]
+            rows = [row for row in results.grading_list.rows if row.has_submitted or quiz.kind.has_scripts]
             is_archived = results.grading_list.row.archived or results.grading_list.course.archived
             if quiz.settings.practice or is_archived or not rows:
                 return True
             if not (await session.status()).quorum:
-                return quiz.is_on_paper and await self._is_up_to_date(results, rows)
+                return quiz.kind.has_scripts and await self._is_up_to_date(results, rows)
             await self._commit_forks(
                 quiz, [history for row in rows for history in results.histories.get(row.student, ())]
             )
@@ -756,7 +756,7 @@ def _hash_inputs(results: QuizResults, key_versions: Sequence[int]) -> dict[int,
 def _find_saved(
     results: QuizResults, row: GradingRow, reviewed: int | None, stored: StoredResults | None
 ) -> dict[int, SavedScore]:
-    if results.quiz.is_on_paper:
+    if results.quiz.kind.has_scripts:
         return find_saved_script_score(row, stored)
     return find_saved_scores(row, results.histories[row.student], reviewed, stored or ())
 

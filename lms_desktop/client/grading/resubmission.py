@@ -31,7 +31,7 @@ async def return_for_resubmission(
         InvalidInputError: The student could not resubmit by then, the grade cannot be released, or there is
             no quorum.
     """
-    if row.is_topic or not row.expects_work:
+    if not row.kind.can_resubmit:
         raise InvalidInputError(outcome_message(Outcome.NOTHING_TO_SUBMIT))
     now = await session.now_ms()
     assignment = row.assignment

@@ -98,7 +98,7 @@ async def find_stray_annotations(
     session: Session, assignment: AssignmentRow, scripts: Mapping[int, ScriptStatus]
 ) -> set[int]:
     """Return the students who have annotations on a page that is no longer in their script."""
-    if not assignment.content.is_on_paper:
+    if not assignment.content.kind.has_scripts:
         return set()
     batches: defaultdict[int, dict[int, AnnotationBatch]] = defaultdict(dict)
     for record in await load_records(

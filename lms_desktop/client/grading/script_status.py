@@ -72,7 +72,7 @@ async def load_script_statuses(
 
     `saved_digest` and `released_digest` are not filled in, because grades are not loaded here.
     """
-    if not assignment.content.is_on_paper:
+    if not assignment.content.kind.has_scripts:
         return {}
     reader = session.person.number
     rows = await session.query(list_records, Script.TYPE, reader, assignment.course, assignment.assignment)
@@ -97,7 +97,7 @@ async def load_script_statuses(
 
 async def count_unassigned_pages(session: Session, assignment: AssignmentRow) -> int:
     """Return how many pages of the pile have no student yet."""
-    if not assignment.content.is_on_paper:
+    if not assignment.content.kind.has_scripts:
         return 0
     placements = await session.query(list_placements, assignment.assignment)
     return sum(

@@ -369,7 +369,7 @@ class CourseImport:
             return item
         note = (
             _("It asks for files. “On paper” needs every computer to be updated.")
-            if work.is_on_paper
+            if work.kind.has_scripts
             else _("It asks for files. “Nothing to submit” needs every computer to be updated.")
         )
         return replace(item, assignment=replace(work, submission_type=SubmissionType.FILES)).with_notes(note)

@@ -112,7 +112,7 @@ class PileReview:
     @property
     def is_read_only(self) -> bool:
         """Whether nobody may change anything."""
-        return self.is_archived or not self.row.content.is_on_paper
+        return self.is_archived or not self.row.content.kind.has_scripts
 
     @property
     def can_sort(self) -> bool:

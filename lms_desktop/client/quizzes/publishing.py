@@ -119,7 +119,7 @@ async def publish_quiz(
     """Publish a quiz and return its assignment ID. Its points are `key`'s, scaled, or 0 for practice.
 
     Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`, and a quiz
-    that `Assignment.is_on_paper` for ever; any other quiz can be read at once. Without a quorum, the quiz is
+    on paper stays locked for ever; any other quiz can be read at once. Without a quorum, the quiz is
     published when the cluster can commit again.
 
     Args:
@@ -175,11 +175,11 @@ async def schedule_quiz(
 async def _encrypt_quiz(
     session: Session, content: Assignment, key: QuizKey, draft: Draft[Content] | None
 ) -> _EncryptedQuiz:
-    if content.is_on_paper and (key.settings.practice or key.settings.exam_mode):
+    if content.kind.hides_questions and (key.settings.practice or key.settings.exam_mode):
         raise InvalidInputError(_("A quiz on paper cannot be a practice quiz or use exam mode."))
     await session.require_supported((content, key))
     content_key = generate_item_key()
-    if content.is_on_paper and draft is not None:
+    if content.kind.can_print and draft is not None:
         key, content_key = await _keep_printed_questions(session, draft, key) or (key, content_key)
     prompts = at_version(key.content(), session.rules_version)  # loses only how input is read
     settings = key.settings
@@ -190,7 +190,7 @@ async def _encrypt_quiz(
         settings,
         await asyncio.to_thread(plaintext_manifest_hash, (), questions),
         len(questions),
-        None if settings.exam_mode or content.is_on_paper else content_key,
+        None if settings.exam_mode or content.kind.hides_questions else content_key,
         key_slot=0 if draft is None else 1 + secrets.randbelow(limits.MAX_NUMBER),
     )
     content = replace(

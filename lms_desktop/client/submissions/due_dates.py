@@ -2,17 +2,18 @@
 
 from dataclasses import dataclass
 
-from lms_desktop.client.formatting import format_deadline, format_no_work, format_unsubmitted
+from lms_desktop.client.formatting import format_deadline, format_unsubmitted
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
+from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.deadlines import format_interval
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.submissions.submission_status import SubmissionStatusRow
 
 
-def explain_no_work(*, is_on_paper: bool) -> str:
+def explain_no_work(kind: WorkKind) -> str:
     """Tell a student why they have nothing to submit."""
-    if is_on_paper:
+    if kind.has_scripts:
         return _("You write this on paper, and your instructor collects it.")
     return outcome_message(Outcome.NOTHING_TO_SUBMIT)
 
@@ -77,14 +78,14 @@ class StudentDeadline:
         if self.status.is_graded:
             return _("graded")
         if self.status.submission is not None:
-            return _("posted") if self.status.is_topic else _("submitted")
+            return _("posted") if self.status.kind.has_posts else _("submitted")
         if self.status.held is not None:
             return _("waiting to be accepted")
         return self._unsubmitted_summary()
 
     def _unsubmitted_summary(self) -> str:
         if not self.status.expects_work:
-            return format_no_work(is_on_paper=self.status.is_on_paper)
+            return _(self.status.kind.wording.no_work_phrase)
         if self.status.is_waived:
             return _("not required")
         if self.is_upcoming:
@@ -93,7 +94,7 @@ class StudentDeadline:
             return _("closed")
         if self.status.is_practice or self.status.is_voluntary:
             return _("optional")
-        return format_unsubmitted(self.status.due, self.zone, self.now, is_topic=self.status.is_topic)
+        return format_unsubmitted(self.status.due, self.zone, self.now, self.status.kind)
 
     def late_policy_text(self) -> str:
         """Explain whether a submission made now would be on time, late or rejected."""
@@ -106,7 +107,7 @@ class StudentDeadline:
         if self.status.exempt:
             return _("You are exempt from this assignment. It will not be marked missing or late.")
         if not self.status.expects_work:
-            return explain_no_work(is_on_paper=self.status.is_on_paper)
+            return explain_no_work(self.status.kind)
         return self._dates_text()
 
     def _dates_text(self) -> str:

@@ -114,7 +114,7 @@ def late_policy_notice(details: AssignmentDetails) -> tuple[str, str]:
     """
     deadline = details.deadline
     current = details.current_version
-    if deadline.status.is_topic:
+    if deadline.status.kind.has_posts:
         is_missing = deadline.accepts_submissions and deadline.status.is_missing(deadline.now)
         return _(
             "The due date has passed. Your first post will be marked late."

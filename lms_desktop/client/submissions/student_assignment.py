@@ -101,7 +101,7 @@ class AssignmentDetails:
     @property
     def is_returned_on_paper(self) -> bool:
         """Whether the work was done on paper and its grade is released, so nothing is left to do."""
-        return self.row.content.is_on_paper and self.grade is not None
+        return self.row.content.kind.has_scripts and self.grade is not None
 
 
 async def load_assignment_details(session: Session, *, assignment: int) -> AssignmentDetails:

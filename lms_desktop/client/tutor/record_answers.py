@@ -149,7 +149,7 @@ async def _answer_for_assignment(
 ) -> list[str]:
     """Return the answer's sentences, most important first."""
     if not state.row.content.expects_work and _is_about_submitting(state, reason):
-        return [explain_no_work(is_on_paper=state.row.content.is_on_paper), *_describe_due_date(state)]
+        return [explain_no_work(state.row.content.kind), *_describe_due_date(state)]
     details = state.details
     match reason:
         case RelevanceReason.MISSING if details is not None:
@@ -313,7 +313,7 @@ def _describe_points(row: AssignmentRow) -> list[str]:
 
 def _describe_requirements(row: AssignmentRow) -> list[str]:
     content = row.content
-    if content.is_topic:
+    if content.kind.has_posts:
         return [Outcome.NOT_FOR_TOPICS.message]
     if content.required_files:
         template = _("Submit only these files: {files}.")
@@ -337,7 +337,7 @@ def _describe_requirements(row: AssignmentRow) -> list[str]:
 
 def _describe_no_submission(state: _AssignmentState, details: AssignmentDetails) -> list[str]:
     """Explain why the student has no current submission, or whether they have posted in a discussion."""
-    if state.row.content.is_topic and not state.is_exempt:
+    if state.row.content.kind.has_posts and not state.is_exempt:
         if (posted := details.deadline.status.submitted) is None:
             return [_("You have not posted yet.")]
         return [_("You first posted on {date} at {time}.").format(**state.format_time(posted))]

@@ -122,7 +122,8 @@ def read_assignment(entry: SourceItem, settings: Element, rubrics: Element) -> N
     )
     dropped: dict[str, object] = {
         _("file types"): has_text and child_text(settings, "allowed_extensions"),
-        _("submission type"): submission_type.expects_work and not (has_text or "online_upload" in types),
+        _("submission type"): submission_type.kind.expects_work
+        and not (has_text or "online_upload" in types),
     }
     _read_grading(entry, settings, rubrics, dropped)
     if "external_tool" in types:

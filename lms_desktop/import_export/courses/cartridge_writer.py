@@ -283,7 +283,7 @@ def _submission_settings(assignment: Assignment) -> Element:
         _CANVAS.assignment(
             _CANVAS.points_possible(f"{assignment.points / 100:.2f}"),
             _CANVAS.grading_type("points" if assignment.points else "not_graded"),
-            _CANVAS.submission_types("on_paper" if assignment.is_on_paper else "none"),
+            _CANVAS.submission_types("on_paper" if assignment.kind.has_scripts else "none"),
         )
     )
 

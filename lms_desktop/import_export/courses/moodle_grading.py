@@ -192,7 +192,7 @@ def read_assignment(entry: SourceItem, assign: Element, scales: Element) -> None
             _("anonymous grading"): is_set(assign, "blindmarking"),
             _("grading scale"): steps not in (0, 2),
             _("file types"): types and not has_suffixes,
-            _("submission type"): submission_type.expects_work and not (has_text or has_files),
+            _("submission type"): submission_type.kind.expects_work and not (has_text or has_files),
         }
     )
 

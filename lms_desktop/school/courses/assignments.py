@@ -1,6 +1,6 @@
 """Assignments: publishing, editing, closing and archiving."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from enum import IntEnum
 from typing import Annotated, NamedTuple
 
@@ -10,6 +10,7 @@ from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.assessment.scaling import UNSCALED, PointScale
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
+from lms_desktop.school.courses import work_kinds
 from lms_desktop.school.courses.courses import (
     is_enrolled,
     require_active_course,
@@ -20,6 +21,7 @@ from lms_desktop.school.courses.courses import (
 from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publish_to_course, require_no_scans
 from lms_desktop.school.courses.materials import Files
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
+from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.remote import Remote
@@ -95,13 +97,29 @@ class SubmissionType(IntEnum):
     """An assignment or graded quiz that students write on paper, and staff scan. See `school.paper`."""
 
     @property
-    def expects_work(self) -> bool:
-        """Whether students submit anything. If not, the assignment is never missing or late."""
-        return self not in (SubmissionType.NONE, SubmissionType.PAPER)
+    def kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return _KINDS[self]
 
 
-EXPECTS_WORK_SQL = f"(r.submission_type NOT IN ({SubmissionType.NONE:d}, {SubmissionType.PAPER:d}))"
-"""`SubmissionType.expects_work` for the revision aliased ``r``."""
+_KINDS = {
+    SubmissionType.FILES: work_kinds.FILES,
+    SubmissionType.TEXT: work_kinds.TYPED_ANSWER,
+    SubmissionType.NONE: work_kinds.NOTHING_TO_SUBMIT,
+    SubmissionType.DISCUSSION: work_kinds.DISCUSSION,
+    SubmissionType.PAPER: work_kinds.PAPER,
+}
+
+
+def _capability_sql(has_capability: Callable[[WorkKind], bool]) -> str:
+    types = ", ".join(f"{member:d}" for member in SubmissionType if has_capability(member.kind))
+    return f"(r.submission_type IN ({types}))"
+
+
+EXPECTS_WORK_SQL = _capability_sql(lambda kind: kind.expects_work)
+"""`WorkKind.expects_work` for the revision aliased ``r``."""
+HAS_SCRIPTS_SQL = _capability_sql(lambda kind: kind.has_scripts)
+"""`WorkKind.has_scripts` for the revision aliased ``r``."""
 
 
 class TopicMode(IntEnum):
@@ -154,17 +172,12 @@ class Assignment(Record):
     @property
     def expects_work(self) -> bool:
         """Whether students submit anything through the app for this assignment."""
-        return self.submission_type.expects_work
+        return self.kind.expects_work
 
     @property
-    def is_topic(self) -> bool:
-        """Whether this assignment is a topic of a class discussion."""
-        return self.submission_type is SubmissionType.DISCUSSION
-
-    @property
-    def is_on_paper(self) -> bool:
-        """Whether students write this assignment on paper. For a published quiz, this never changes."""
-        return self.submission_type is SubmissionType.PAPER
+    def kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return self.submission_type.kind
 
 
 class AssignmentPublish(Command):
@@ -265,8 +278,12 @@ class AssignmentInfo(NamedTuple):
     closed_at: int | None
     opens: int | None
     closes: int | None
-    expects_work: bool
-    is_on_paper: bool
+    submission_type: int
+
+    @property
+    def kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return SubmissionType(self.submission_type).kind
 
     def availability(self, extension: int | None, arrived: int | None = None) -> deadlines.Availability:
         """Return when a student may submit, given the end of their extension (Unix ms).
@@ -306,9 +323,9 @@ class AssignmentInfo(NamedTuple):
 
 def require_assignment(db: Database, number: int) -> AssignmentInfo:
     """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
-    sql = f"""
+    sql = """
         SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes,
-            a.closed_at, r.opens, r.closes, {EXPECTS_WORK_SQL}, r.submission_type = {SubmissionType.PAPER:d}
+            a.closed_at, r.opens, r.closes, r.submission_type
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
         """
     return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
@@ -348,21 +365,13 @@ def require_course_assignment(db: Database, course: int, assignment: int | None)
     return info
 
 
-def is_topic(db: Database, assignment: int) -> bool:
-    """Return whether a published assignment is a topic of a class discussion. That never changes."""
-    return _has_type(db, assignment, SubmissionType.DISCUSSION)
-
-
-def is_on_paper(db: Database, assignment: int) -> bool:
-    """Return whether a published assignment or quiz is written on paper."""
-    return _has_type(db, assignment, SubmissionType.PAPER)
-
-
-def _has_type(db: Database, assignment: int, submission_type: SubmissionType) -> bool:
+def assignment_kind(db: Database, assignment: int) -> WorkKind:
+    """Return the kind of a published assignment or quiz. An unknown ID has the default kind, `FILES`."""
     sql = """
-        SELECT 1 FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
-        WHERE a.assignment = ? AND r.submission_type = ?"""
-    return db.execute(sql, (assignment, submission_type)).fetchone() is not None
+        SELECT r.submission_type FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
+        WHERE a.assignment = ?"""
+    row = db.execute(sql, (assignment,)).fetchone()
+    return work_kinds.FILES if row is None else _KINDS[row[0]]
 
 
 def _require_ordered_dates(content: Assignment) -> None:
@@ -386,7 +395,7 @@ def _require_type_can_change(db: Database, assignment: AssignmentInfo) -> None:
     params = {"id": assignment.number, "course": assignment.course}
     sql = "SELECT 1 FROM school_assignments WHERE assignment = :id AND quiz IS NOT NULL"
     require_no_row(db, Outcome.INVALID, sql, params)
-    if assignment.is_on_paper:
+    if assignment.kind.has_scripts:
         require_no_scans(db, assignment.number)
         sql = "SELECT 1 FROM school_records WHERE course = :course AND type = 'script' AND assignment = :id"
         require_no_row(db, Outcome.HAS_SCRIPTS, sql, params)
@@ -413,8 +422,8 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
     _require_ordered_dates(command.content)
     quiz = command.quiz
     require(quiz is None or command.draft is None or active_rules_version(db) >= 2, Outcome.INVALID)
-    require(quiz is None or not command.content.is_topic, Outcome.INVALID)
-    if quiz is not None and command.content.is_on_paper:
+    require(quiz is None or command.content.kind.can_be_quiz, Outcome.INVALID)
+    if quiz is not None and command.content.kind.hides_questions:
         _require_printable(quiz)
     assignment, scheduled_by, stable_id = publish_to_course(
         db, command, command.course, ctx, command.plan_id or ctx.record_id, quiz=quiz
@@ -456,8 +465,8 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
 def _apply_assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
     _require_ordered_dates(command.content)
-    require(command.content.is_topic == is_topic(db, assignment.number), Outcome.INVALID)
-    if command.content.is_on_paper != assignment.is_on_paper:
+    require(command.content.kind.has_posts == assignment.kind.has_posts, Outcome.INVALID)
+    if command.content.kind.has_scripts != assignment.kind.has_scripts:
         _require_type_can_change(db, assignment)
     conflicting = add_revision(db, "assignment", assignment.number, command.replaces, command.content, ctx)
     return RuleResult(

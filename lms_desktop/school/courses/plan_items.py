@@ -6,6 +6,7 @@ from typing import Annotated
 from lms_desktop.school.courses.assignments import Assignment, GradingType, SubmissionType
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
+from lms_desktop.school.courses.work_kinds import WorkKind, kind_from_flags
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
 from lms_desktop.school.remote import Remote, Viewer
@@ -53,6 +54,11 @@ class ItemSummary(Row):
     expects_work: Annotated[bool, Since(2)] = True
     is_on_paper: Annotated[bool, Since(2)] = False
 
+    @property
+    def work_kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return kind_from_flags(is_on_paper=self.is_on_paper, expects_work=self.expects_work)
+
 
 def _coursework_kind(submission_type: SubmissionType) -> ItemKind:
     return ItemKind.DISCUSSION if submission_type is SubmissionType.DISCUSSION else ItemKind.ASSIGNMENT
@@ -76,7 +82,7 @@ def summarise(content: Section | Material | Assignment) -> ItemSummary:
             opens=content.opens,
             closes=content.closes,
             expects_work=content.expects_work,
-            is_on_paper=content.is_on_paper,
+            is_on_paper=content.kind.has_scripts,
         )
     if content.link:
         return ItemSummary(ItemKind.LINK, title, content.link)
@@ -147,8 +153,8 @@ def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]
                 selected_only=bool(selected_only),
                 opens=opens,
                 closes=closes,
-                expects_work=submission_type.expects_work,
-                is_on_paper=submission_type is SubmissionType.PAPER,
+                expects_work=submission_type.kind.expects_work,
+                is_on_paper=submission_type.kind.has_scripts,
             )
         elif content:
             summary = summarise(decode(Section, content) if section else decode(Material, content))

@@ -10,7 +10,7 @@ from msgspec import Meta
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines
-from lms_desktop.school.courses.assignments import is_on_paper, require_assignment_staff
+from lms_desktop.school.courses.assignments import assignment_kind, require_assignment_staff
 from lms_desktop.school.courses.courses import teaches_student_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -34,11 +34,6 @@ MAX_REQUESTS = 40
 MAX_MESSAGE_LENGTH = 4_000
 MAX_NOTICES = 50
 MAX_WINDOW_DAYS = 365
-PAPER_WINDOW_DAYS = 7
-"""For how many days after its release the grade of a paper test can be disputed, by default.
-
-Unlike other work, paper tests allow regrade requests by default, because a scan can be misread.
-"""
 
 _Message = Annotated[str, Meta(max_length=MAX_MESSAGE_LENGTH)]
 
@@ -180,7 +175,8 @@ def get_regrade_window(db: Database, assignment: int) -> list[RegradeWindowRow]:
     if window := db.execute(sql, (assignment,)).fetchone():
         until, days = window
         return [RegradeWindowRow(until or 0, days)] if until is not None or days else []
-    return [RegradeWindowRow(0, PAPER_WINDOW_DAYS)] if is_on_paper(db, assignment) else []
+    default_days = assignment_kind(db, assignment).regrade_days
+    return [RegradeWindowRow(0, default_days)] if default_days else []
 
 
 def _select_notices(db: Database, members: str, where: str, *arguments: int | str) -> list[RegradeNoticeRow]:

@@ -7,7 +7,7 @@ from types import GenericAlias
 from typing import Annotated, Any, Final
 
 from lms_desktop.assessment.quiz import QuizSettings
-from lms_desktop.school.courses.assignments import is_on_paper
+from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import MINUTE
 from lms_desktop.school.home_access.devices import DeviceKind
@@ -150,7 +150,11 @@ def _list_script_blob_uses(db: Database, student: int, manifest: bytes) -> list[
             WHERE l.position = newest.position AND l.manifest = :manifest)"""
     parameters = {"student": student, "manifest": manifest, "script": Script.TYPE, "review": QuizReview.TYPE}
     rows = db.execute(sql, parameters).fetchall()
-    return [(course, assignment) for course, assignment in rows if is_on_paper(db, assignment)]
+    return [
+        (course, assignment)
+        for course, assignment in rows
+        if assignment_kind(db, assignment).can_review_at_home
+    ]
 
 
 class PairedDeviceRow(Row):

@@ -185,7 +185,7 @@ _UPDATE: Final = """
 )
 def _apply_pile_edit(db: Database, command: PileEdit, ctx: CommandContext) -> RuleResult:
     assignment = require_assignment_staff(db, command.assignment, ctx)
-    require(assignment.is_on_paper, Outcome.NOT_ON_PAPER)
+    require(assignment.kind.has_scripts, Outcome.NOT_ON_PAPER)
     require(all(edit.state is not PageState.DELETED for edit in command.edits), Outcome.INVALID)
     pages = [edit.page for edit in command.edits]
     require(len(set(pages)) == len(pages), Outcome.DUPLICATE)

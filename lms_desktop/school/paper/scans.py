@@ -7,7 +7,7 @@ from msgspec import Meta
 from lms_desktop.assessment.paper.layout import MAX_PAGES, PageCode
 from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.assignments import is_on_paper
+from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.paper.placements import (
     MAX_PILE_PAGES,
@@ -63,7 +63,7 @@ class StoredScan(RecordContent):
         """
         sql = "SELECT assignment FROM school_assignments WHERE course = ? AND stable_id = ?"
         (assignment,) = require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, command.address[:2])
-        require(is_on_paper(db, assignment), Outcome.NOT_ON_PAPER)
+        require(assignment_kind(db, assignment).has_scripts, Outcome.NOT_ON_PAPER)
         require_undeleted(db, assignment, [command.slot])
         for row in get_page_student(db, command.course, command.address.assignment, command.slot):
             require_written_after_erasure(db, row.student, command.content.erasure_stamp)

@@ -12,7 +12,7 @@ from msgspec import Meta
 from lms_desktop.assessment.paper.layout import PrintedPage
 from lms_desktop.assessment.paper.readings import PageReading
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.assignments import is_on_paper
+from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.paper.placements import SCRIPT, PageState, QuarterTurns
 from lms_desktop.school.queries import id_list_sql
@@ -88,7 +88,7 @@ class Script(RecordContent):
         aside, or if the script records an absence although the student already has confirmed pages.
         """
         require(command.slot == 0, Outcome.INVALID)
-        require(is_on_paper(db, command.address.assignment), Outcome.NOT_ON_PAPER)
+        require(assignment_kind(db, command.address.assignment).has_scripts, Outcome.NOT_ON_PAPER)
         sql = f"""
             SELECT 1 FROM school_page_placements WHERE assignment = ? AND page IN {id_list_sql(command.parts)}
                 AND (student <> ? OR state <> {PageState.IN_USE:d})"""

@@ -6,7 +6,7 @@ from msgspec import Meta
 
 from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.assignments import is_on_paper
+from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
 from lms_desktop.school.schema import Database, Hash
@@ -202,7 +202,7 @@ class QuizReview(RecordContent):
 
         A quiz that is taken on a school computer is also reviewed only there.
         """
-        return is_on_paper(db, assignment)
+        return assignment_kind(db, assignment).can_review_at_home
 
     @property
     def padding_size(self) -> int:

@@ -16,14 +16,16 @@ from lms_desktop.i18n import N_
 from lms_desktop.locales import Locale, get_locale
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
+    HAS_SCRIPTS_SQL,
     AssignmentInfo,
     SubmissionType,
-    is_on_paper,
+    assignment_kind,
     require_active_assignment,
     require_assignment_staff,
 )
 from lms_desktop.school.courses.courses import course_locale, is_enrolled, require_ever_enrolled
 from lms_desktop.school.courses.overrides import ExtensionPermit, verify_extension_permit
+from lms_desktop.school.courses.work_kinds import WorkKind, kind_from_flags
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
     EncryptedItem,
@@ -368,7 +370,7 @@ def _apply_attempt_start(db: Database, command: AttemptStart, ctx: CommandContex
     require(is_enrolled(db, quiz.course, student), Outcome.NOT_ENROLLED)
     require(not quiz.archived, Outcome.ASSIGNMENT_ARCHIVED)
     settings = _require_quiz(db, quiz.number)
-    require(not quiz.is_on_paper, Outcome.NOTHING_TO_SUBMIT)
+    require(quiz.kind.has_attempts, Outcome.NOTHING_TO_SUBMIT)
     extension = verify_extension_permit(db, quiz.number, student, command.permit)
     earlier = list_attempts(db, quiz.number, student)
     if not is_reopened(earlier):
@@ -500,7 +502,7 @@ def current_quiz_manifests(db: Database, now_ms: int, courses: Collection[int] |
             ORDER BY d.position DESC LIMIT 1)
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
         WHERE a.quiz_manifest <> zeroblob(32) AND NOT a.archived AND r.due > ?
-            AND r.submission_type <> {SubmissionType.PAPER:d} AND (
+            AND NOT {HAS_SCRIPTS_SQL} AND (
             ? OR a.course IN (SELECT value FROM json_each(?)) OR EXISTS (
                 SELECT 1 FROM school_attempts t
                 WHERE t.assignment = a.assignment AND t.submission IS NULL AND t.started > ?))
@@ -637,6 +639,11 @@ class QuizRow(Row):
     locale_tag: Annotated[str, Since(2)] = ""
 
     @property
+    def kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return kind_from_flags(is_on_paper=self.is_on_paper)
+
+    @property
     def locale(self) -> Locale:
         """The course's language and region."""
         return get_locale(self.locale_tag)
@@ -661,7 +668,7 @@ UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND n
 
 @query(
     remote=Remote(
-        where=lambda viewer, row: is_on_paper(viewer.db, row.assignment),
+        where=lambda viewer, row: assignment_kind(viewer.db, row.assignment).can_review_at_home,
         blank={"manifest": b"", "key": None, "sitting": (), "grants": (), "retaking": ()},
     )
 )

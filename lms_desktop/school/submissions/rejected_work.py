@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from lms_desktop.school import limits
-from lms_desktop.school.courses.assignments import is_topic
+from lms_desktop.school.courses.assignments import assignment_kind
 from lms_desktop.school.courses.courses import require_ever_enrolled
 from lms_desktop.school.courses.drafts import find_assignment
 from lms_desktop.school.encrypted_items import require_new_item, validate_encrypted_item
@@ -57,7 +57,7 @@ def _require_keepable(db: Database, command: Submission, ctx: CommandContext) ->
     target = _Target(*found)
     require_ever_enrolled(db, target.course, student)
     require((command.attempt is not None) == is_quiz(db, target.assignment), Outcome.NOT_FOR_QUIZZES)
-    require(not is_topic(db, target.assignment), Outcome.NOT_FOR_TOPICS)
+    require(not assignment_kind(db, target.assignment).has_posts, Outcome.NOT_FOR_TOPICS)
     require(command.details.student is not None, Outcome.WRONG_KEY)
     validate_encrypted_item(db, target.course, student, command.details)
     require(command.size <= limits.MAX_SUBMISSION_BYTES, Outcome.SUBMISSION_TOO_LARGE)

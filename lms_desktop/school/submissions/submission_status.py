@@ -14,6 +14,7 @@ from lms_desktop.assessment.scaling import PointScale
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses.assignments import (
     EXPECTS_WORK_SQL,
+    HAS_SCRIPTS_SQL,
     AssignmentRow,
     GradingType,
     SubmissionType,
@@ -25,6 +26,7 @@ from lms_desktop.school.courses.overrides import (
     Accommodations,
     encode_accommodations,
 )
+from lms_desktop.school.courses.work_kinds import WorkKind, kind_from_flags
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
@@ -159,22 +161,17 @@ class SubmissionStatusRow(Row):
     @property
     def expects_work(self) -> bool:
         """Whether students submit anything through the app for this assignment."""
-        return self.submission_type.expects_work
+        return self.kind.expects_work
 
     @property
-    def is_topic(self) -> bool:
-        """Whether the assignment is a discussion. The student's first post is then their `submission`."""
-        return self.submission_type is SubmissionType.DISCUSSION
-
-    @property
-    def is_on_paper(self) -> bool:
-        """Whether the work is written on paper. The student then has scanned pages, never a `submission`."""
-        return self.submission_type is SubmissionType.PAPER
+    def kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return self.submission_type.kind
 
     @property
     def is_ungraded_topic(self) -> bool:
         """Whether the assignment is a discussion whose posts are not graded."""
-        return self.is_topic and self.grading is GradingType.UNGRADED
+        return self.kind.has_posts and self.grading is GradingType.UNGRADED
 
     @property
     def is_voluntary(self) -> bool:
@@ -400,11 +397,10 @@ ORDER BY {{order}}, {NAME_ORDER_SQL} LIMIT {{limit}}
 """
 _DECLINED = "(SELECT d.submission FROM school_declined_submissions d WHERE d.grade = {grade})"
 _GRADED = f"coalesce({_DECLINED.format(grade='t.grade')}, g.submission)"
-_IS_ON_PAPER = f"r.submission_type = {SubmissionType.PAPER:d}"
 _NEWEST_SCRIPT = f"""school_records d WHERE d.course = a.course AND d.type = '{Script.TYPE}'
     AND d.assignment = a.assignment AND d.student = e.student AND d.slot = 0
     ORDER BY d.position DESC LIMIT 1"""
-_SCRIPT_STATE = f"""CASE WHEN {_IS_ON_PAPER} THEN coalesce((
+_SCRIPT_STATE = f"""CASE WHEN {HAS_SCRIPTS_SQL} THEN coalesce((
     SELECT CASE WHEN NOT d.linked_bytes THEN {ScriptState.ABSENT:d}
         WHEN g.grade IS NULL THEN {ScriptState.TO_GRADE:d} ELSE {ScriptState.GRADED:d} END
     FROM {_NEWEST_SCRIPT}), {ScriptState.NO_SCRIPT:d}) END"""
@@ -412,7 +408,7 @@ _SCRIPT_STATE = f"""CASE WHEN {_IS_ON_PAPER} THEN coalesce((
 
 A script without pages records an absence.
 """
-_HAS_SCRIPT_CHANGE = f"""CASE WHEN {_IS_ON_PAPER} AND g.grade IS NOT NULL THEN coalesce((
+_HAS_SCRIPT_CHANGE = f"""CASE WHEN {HAS_SCRIPTS_SQL} AND g.grade IS NOT NULL THEN coalesce((
     SELECT CASE WHEN d.linked_bytes
         THEN NOT d.is_released AND (t.released IS NOT NULL OR d.position > g.position) END
     FROM {_NEWEST_SCRIPT}), EXISTS (
@@ -447,7 +443,7 @@ def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
     timing = None
     if row["submitted"] is not None and not row["exempt"]:
         timing = deadlines.classify_timing(deadline, row["submitted"], row["queued_at"])
-        if not SubmissionType(row["submission_type"]).expects_work:
+        if not SubmissionType(row["submission_type"]).kind.expects_work:
             timing = deadlines.Timing.ON_TIME
     periods = json.loads(row["absences"]) if row["absences"] else []
     if row["left_at"] is not None:
@@ -644,6 +640,11 @@ class GradingSummaryRow(Row):
     expects_work: Annotated[bool, Since(2)] = True
     is_on_paper: Annotated[bool, Since(2)] = False
 
+    @property
+    def kind(self) -> WorkKind:
+        """What this kind of work can do."""
+        return kind_from_flags(is_on_paper=self.is_on_paper, expects_work=self.expects_work)
+
 
 _PROGRESS = f"""{ACCOMMODATIONS_CTE}
 SELECT {_COURSE}, c.title, p.person AS student, p.name, p.username,
@@ -693,7 +694,7 @@ def list_course_progress(
 
 _TO_GRADE = f"""{ACCOMMODATIONS_CTE}
 SELECT {_COURSE}, k.title AS course_title, a.assignment, r.title, r.due, {_IS_PRACTICE},
-    {EXPECTS_WORK_SQL} AS expects_work, {_IS_ON_PAPER} AS is_on_paper,
+    {EXPECTS_WORK_SQL} AS expects_work, {HAS_SCRIPTS_SQL} AS is_on_paper,
     sum(t.submission IS NOT NULL OR NOT (r.selected_only AND {EXEMPT_SQL})) AS enrolled,
     sum(t.submission IS NOT NULL OR coalesce({_SCRIPT_STATE}, 0) >= {ScriptState.TO_GRADE:d}) AS submitted,
     sum(NOT {EXEMPT_SQL} AND ({_SCRIPT_STATE} IS {ScriptState.TO_GRADE:d} OR {_HAS_SCRIPT_CHANGE}

@@ -8,7 +8,6 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.courses.assignments import (
     EXPECTS_WORK_SQL,
     AssignmentInfo,
-    is_topic,
     require_active_assignment,
     require_assignment_staff,
 )
@@ -191,7 +190,7 @@ def _require_open_assignment(
     Work that `arrived` at the gateway is judged at that time instead. The caller checks the closing date.
     """
     assignment = require_listed_assignment(db, number, ctx.author)
-    require(assignment.expects_work, Outcome.NOTHING_TO_SUBMIT)
+    require(assignment.kind.expects_work, Outcome.NOTHING_TO_SUBMIT)
     availability = assignment.availability(verify_extension_permit(db, number, ctx.author, permit), arrived)
     now = arrived or ctx.timestamp
     require(not availability.is_upcoming(now), Outcome.ASSIGNMENT_NOT_OPEN)
@@ -272,15 +271,15 @@ def _check_submission(
     held = False
     if command.collected_from is not None:
         assignment = require_assignment_staff(db, command.assignment, ctx, student)
-        require(assignment.expects_work, Outcome.NOTHING_TO_SUBMIT)
+        require(assignment.kind.expects_work, Outcome.NOTHING_TO_SUBMIT)
     elif command.attempt is not None:  # An attempt that has started can be finished after the quiz closes.
         assignment = require_active_assignment(db, command.assignment)
         require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
-        require(not assignment.is_on_paper, Outcome.NOTHING_TO_SUBMIT)
+        require(not assignment.kind.has_scripts, Outcome.NOTHING_TO_SUBMIT)
     else:
         assignment, dates = _require_open_assignment(db, command.assignment, command.permit, ctx, arrived)
         held = _check_closing_date(db, command, ctx, dates, arrived or ctx.timestamp)
-    require(not is_topic(db, assignment.number), Outcome.NOT_FOR_TOPICS)
+    require(not assignment.kind.has_posts, Outcome.NOT_FOR_TOPICS)
     require(command.attempt or not is_quiz(db, assignment.number), Outcome.NOT_FOR_QUIZZES)
     max_bytes = limits.MAX_SUBMISSION_BYTES if command.attempt else assignment.max_bytes
     require(command.size <= max_bytes, Outcome.SUBMISSION_TOO_LARGE)
@@ -460,9 +459,9 @@ def _apply_submission_accept(db: Database, command: SubmissionAccept, ctx: Comma
     number, student, version = _require_submission(db, command.submission)
     require(number == command.assignment, Outcome.UNKNOWN_SUBMISSION)
     assignment = require_assignment_staff(db, number, ctx, student)
-    require(not assignment.is_on_paper, Outcome.IS_ON_PAPER)
+    require(not assignment.kind.has_scripts, Outcome.IS_ON_PAPER)
     # The assignment may have been unpublished since the submission, and republished as a topic.
-    require(not is_topic(db, number), Outcome.NOT_FOR_TOPICS)
+    require(not assignment.kind.has_posts, Outcome.NOT_FOR_TOPICS)
     require(command.submission in _held_versions(db, number, student), Outcome.SUBMISSION_REPLACED)
     sql = "SELECT position, attempt, size, rejection FROM school_submissions WHERE submission = ?"
     position, attempt, size, rejection = db.execute(sql, (command.submission,)).fetchone()

@@ -26,6 +26,7 @@ from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses.assignments import get_assignment
+from lms_desktop.school.courses.work_kinds import FILES, WorkKind
 from lms_desktop.school.deadlines import NO_DUE_DATE, format_lateness, format_time_with_zone
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.revisions import ReaderRow
@@ -457,9 +458,9 @@ class SubmissionListPage(StudentListPage):
     reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.GRADES | Changes.PEOPLE | Changes.COURSES
     shortcut_help = ((N_("Enter"), N_("Grade the selected student")),)
 
-    def __init__(self, context: PageContext, route: Route, *, is_on_paper: bool = False) -> None:
+    def __init__(self, context: PageContext, route: Route, kind: WorkKind = FILES) -> None:
         zone = context.zone
-        self.is_on_paper = is_on_paper
+        self.kind = kind
         submitted: Column[SubmissionStatusRow] = Column(
             _("Submitted"),
             timestamp_formatter("submitted", zone),
@@ -481,7 +482,7 @@ class SubmissionListPage(StudentListPage):
                 130,
                 tone=lambda status: self._get_badge(status)[1],
             ),
-            *([] if is_on_paper else [submitted]),
+            *([] if kind.has_scripts else [submitted]),
             Column(_("Due date"), timestamp_formatter("due", zone), 150, key=lambda status: status.due),
             Column(_("Details"), self._format_note, muted=True, tip=self._format_note),
         ]
@@ -502,7 +503,7 @@ class SubmissionListPage(StudentListPage):
             on_click=lambda: self.tasks.start(self._give_zero(), busy=self._zero),
         )
         filters: dict[str, Callable[[SubmissionStatusRow], bool]] = {
-            **(_PAPER_FILTERS if is_on_paper else _SUBMISSION_FILTERS),
+            **(_PAPER_FILTERS if kind.has_scripts else _SUBMISSION_FILTERS),
             N_("With an extension"): lambda status: status.extended is not None,
             N_("Exempt"): lambda status: status.exempt,
             N_("Everyone"): lambda status: True,
@@ -542,12 +543,12 @@ class SubmissionListPage(StudentListPage):
         expects_work = submission_list.row.content.expects_work
         self._remind.setVisible(can_message_students(self.session) and is_active and expects_work)
         has_points = submission_list.row.content.points > 0
-        self._zero.setVisible(self.is_on_paper and is_active and has_points)
+        self._zero.setVisible(self.kind.has_scripts and is_active and has_points)
         self._show_submission_list(submission_list)
 
     def on_changes(self, changes: ChangeSet) -> None:
         """Ignore changes to grades and scanned scripts, unless the assignment is done on paper."""
-        if relevant := changes if self.is_on_paper else changes.select(~Changes.GRADES):
+        if relevant := changes if self.kind.has_scripts else changes.select(~Changes.GRADES):
             super().on_changes(relevant)
 
     async def apply_changes(self, changes: ChangeSet) -> None:
@@ -570,7 +571,7 @@ class SubmissionListPage(StudentListPage):
             missing=sum(status.is_outstanding for status in statuses),
             students=sum(status.is_assigned for status in statuses),
         )
-        if content.is_on_paper:
+        if content.kind.has_scripts:
             summary = _summarise_scripts(statuses)
         elif not content.expects_work:
             summary = _("There is nothing to submit for this assignment.")
@@ -582,7 +583,7 @@ class SubmissionListPage(StudentListPage):
 
     def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
         assert self.submission_list is not None
-        badges = TOPIC_STATE_BADGES if status.is_topic else STATE_BADGES
+        badges = TOPIC_STATE_BADGES if status.kind.has_posts else STATE_BADGES
         return badges[self.submission_list.state(status)]
 
     def _format_note(self, status: SubmissionStatusRow) -> str:

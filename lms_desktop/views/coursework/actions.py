@@ -86,8 +86,7 @@ class CourseworkActions:
         is_quiz = self._work.is_quiz
         text = _("Reopen submissions") if row.closed else _("Close submissions")
         hint = _("While it is closed, only students with an extension can submit.")
-        # A discussion is locked on its Posts tab.
-        if (row.content.expects_work or row.closed) and not row.content.is_topic:
+        if (row.content.expects_work or row.closed) and row.content.kind.can_close:
             self._add(menu, "close", text, hint, partial(self._close, row))
         if not row.archived and (not is_quiz or supports_quiz_drafts(self._session)):
             hint = (

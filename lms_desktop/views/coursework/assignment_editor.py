@@ -41,7 +41,7 @@ class AssignmentEditor(CourseworkEditor):
         is_published = data.work.row is not None
         self._has_tests = isinstance(data.suite, str) or bool(data.suite.cases)  # perhaps unreadable ones
         self._settings = self._create_settings()
-        self.add_settings(_("Posts") if work.content.is_topic else _("Submission"), self._settings)
+        self.add_settings(_(work.content.kind.wording.settings_title), self._settings)
         # Saving the tests updates the rubric, so they are last.
         self._parts: dict[Tab, RubricForm | SuiteForm] = {}
         if isinstance(data.rubric, str):
@@ -61,7 +61,7 @@ class AssignmentEditor(CourseworkEditor):
                 )
         if isinstance(data.suite, str):
             tabs.fill_scrolling(Tab.TESTS, Banner(data.suite, "danger"), None)
-        elif not work.content.is_topic:
+        elif work.content.kind.can_have_tests:
             self._parts[Tab.TESTS] = SuiteForm(
                 self, self.context, work.course, work.content, data.suite, is_published=is_published
             )
@@ -74,7 +74,7 @@ class AssignmentEditor(CourseworkEditor):
         self._follow_points()
 
     def _create_settings(self) -> SubmissionForm | TopicForm:
-        if self.work.content.is_topic:
+        if self.work.content.kind.has_posts:
             return TopicForm(self.work)
         form = SubmissionForm(self, self.context, self.work, has_tests=self._has_tests)
         form.type_changed.connect(self._on_type_changed)
@@ -83,7 +83,7 @@ class AssignmentEditor(CourseworkEditor):
 
     @property
     def _expects_work(self) -> bool:
-        return isinstance(self._settings, TopicForm) or self._settings.submission_type.expects_work
+        return isinstance(self._settings, TopicForm) or self._settings.submission_type.kind.expects_work
 
     async def _load_grades(self, rubric: RubricForm) -> None:
         rubric.show_effects_on(await load_grading_list(self.session, assignment=self.work.record))

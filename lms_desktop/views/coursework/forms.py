@@ -61,7 +61,7 @@ class DetailsForm(QWidget):
         old = work.content
         self._has_optional_points = work.is_quiz and work.row is None
         self.title = line_edit("coursework.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
-        text_title = _("Prompt") if old.is_topic else _("Instructions")
+        text_title = _(old.kind.wording.text_title)
         self.text = ContentEditor(context, work.course, "coursework.text", text_title, old.text)
         self.text.field.setPlaceholderText(text_title)
         self.files = FilesField(host, "coursework.file", _("Attachments"), old.files)
@@ -75,7 +75,7 @@ class DetailsForm(QWidget):
             "coursework.closes", _("Closes"), self._zone, old.closes, self._suggest_closing
         )
         self.closes.setToolTip(_("After that, only students with an extension can submit."))
-        if old.is_topic:
+        if old.kind.has_posts:
             self.opens.setToolTip(_("Until then, students can read the prompt but cannot post."))
             self.closes.setToolTip(_("After that, only students with an extension can post."))
         self.due_notice = DueDateNotice(self.due, "", self.updateGeometry, self.closes)
@@ -242,7 +242,7 @@ class SubmissionForm(QWidget):
         return self._TYPES[self._type.currentIndex()]
 
     def _on_type_changed(self) -> None:
-        self._files.setVisible(self.submission_type is SubmissionType.FILES)
+        self._files.setVisible(self.submission_type.kind.takes_files)
         self._paper_note.setVisible(self.submission_type is SubmissionType.PAPER)
         self._show_examples()
         self.type_changed.emit()
@@ -321,7 +321,7 @@ class QuizSettingsForm(SettingsFields):
         self._was_readable = work.quiz_draft is not None and work.quiz_draft.content.was_readable
         self._medium = DropDown("coursework.medium", _("Students take it"))
         self._medium.addItems([_("On computers"), _("On paper")])
-        self._medium.setCurrentIndex(int(work.content.is_on_paper))
+        self._medium.setCurrentIndex(int(work.content.kind.has_scripts))
         medium = wrap_layout(hbox(form_field(_("Students take it"), self._medium), None))
         self._notice = Banner()
         column = cast(QBoxLayout, self.layout())

@@ -212,7 +212,11 @@ class CourseworkPage(Page):
         assignment does not have to be printed from the app.
         """
         session = self.session
-        if work.row is None or not work.row.content.is_on_paper or await has_scripts(session, work.record):
+        if (
+            work.row is None
+            or not work.row.content.kind.has_scripts
+            or await has_scripts(session, work.record)
+        ):
             return None
         if not (work.is_quiz and can_print(self, work, course)):
             return self._scripts
@@ -232,14 +236,14 @@ class CourseworkPage(Page):
             self._needs_new_editor = True
             self._build_result_tabs(work)
             self._build_posts_tab(work)
-            if before and work.row and work.row.content.is_on_paper:
+            if before and work.row and work.row.content.kind.has_scripts:
                 # A quiz that moves to paper is briefly a draft, whose tabs do not show the next step.
                 self.tabs.setCurrentIndex(Tab.RESULTS)
         elif (
             work.row
             and before
             and before.row
-            and work.row.content.is_on_paper != before.row.content.is_on_paper
+            and work.row.content.kind.has_scripts != before.row.content.kind.has_scripts
         ):
             self._build_result_tabs(work)
         editor = self.editor
@@ -262,10 +266,10 @@ class CourseworkPage(Page):
         restyle(self._state, tone=tone)
         self._preview.setVisible(work.row is not None or (work.is_quiz and data is not None))
         self._print.setVisible(can_print(self, work, course))
-        self._scripts.setVisible(work.row is not None and work.row.content.is_on_paper)
-        has_workspaces = work.kind is ItemKind.ASSIGNMENT and not work.content.is_on_paper
+        self._scripts.setVisible(work.row is not None and work.row.content.kind.has_scripts)
+        has_workspaces = work.kind is ItemKind.ASSIGNMENT and work.content.kind.has_workspaces
         self._live.setVisible(has_workspaces and work.row is not None and not work.row.archived)
-        is_ungraded_topic = work.content.is_topic and work.content.grading is GradingType.UNGRADED
+        is_ungraded_topic = work.content.kind.has_posts and work.content.grading is GradingType.UNGRADED
         self._grade.setVisible(work.row is not None and not (_is_practice(work) or is_ungraded_topic))
         self._more.setVisible(work.row is not None or (data is not None and not work.is_new))
 
@@ -278,11 +282,9 @@ class CourseworkPage(Page):
             self.submission_list.close_page()
         route = Route("submission_list", work.record, work.content.title)
         self.submission_list = (
-            SubmissionListPage(self.context, route, is_on_paper=work.row.content.is_on_paper)
-            if work.row
-            else None
+            SubmissionListPage(self.context, route, work.row.content.kind) if work.row else None
         )
-        self.tabs.setTabText(Tab.SUBMISSIONS, _("Students") if work.content.is_on_paper else _("Submissions"))
+        self.tabs.setTabText(Tab.SUBMISSIONS, _(work.content.kind.wording.students_tab))
         self.tabs.fill(Tab.SUBMISSIONS, self.submission_list)
         if self.results is not None:
             self.results.stop()
@@ -298,7 +300,7 @@ class CourseworkPage(Page):
         self.submission_list.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.submission_list.refresh()
         if work.is_quiz:
-            self.results = results = QuizResultTabs(self, work.record, is_on_paper=work.content.is_on_paper)
+            self.results = results = QuizResultTabs(self, work.record, work.content.kind)
             self.tabs.fill(Tab.ATTEMPTS, results.students)
             self.tabs.fill(Tab.RESULTS, results.questions)
             self._heading.addWidget(results.status)
@@ -313,7 +315,7 @@ class CourseworkPage(Page):
         if self.discussion is not None:
             self.discussion.close_page()
             self.discussion = None
-        if work.row is not None and work.content.is_topic:
+        if work.row is not None and work.content.kind.has_posts:
             self.discussion = DiscussionTab(self.context, work.course, work.row.assignment, self._post_filter)
             self.discussion.refresh()
         self.tabs.fill(Tab.POSTS, self.discussion)
@@ -475,7 +477,7 @@ def _list_facts(work: Coursework, zone: str) -> list[str]:
         facts.append(_("closes {time}").format(time=format_datetime(content.closes, zone, now_ms())))
     if _is_final(work):
         facts.append(format_grading(content))
-    if content.is_on_paper:
+    if content.kind.has_scripts:
         facts.append(_("on paper"))
     if content.selected_only:
         facts.append(_("for selected students"))

@@ -21,7 +21,7 @@ def can_print(page: Page, work: Coursework, course: CourseRow) -> bool:
     row = work.row
     if row is None or row.archived or course.archived:
         return False
-    if row.content.is_on_paper:
+    if row.content.kind.can_print:
         return True
     is_graded_quiz = row.quiz is not None and not row.quiz.practice
     return is_graded_quiz and course.is_staff and page.session.supports(SubmissionType.PAPER)
@@ -30,7 +30,7 @@ def can_print(page: Page, work: Coursework, course: CourseRow) -> bool:
 async def open_print_dialog(page: Page, work: Coursework) -> None:
     """Open the Print dialog. For a quiz on computers, first ask to move it to paper."""
     assert work.row is not None
-    if work.row.content.is_on_paper:
+    if work.row.content.kind.can_print:
         await _open(page, work.record)
         return
     quiz = await load_quiz(page.session, work.record)

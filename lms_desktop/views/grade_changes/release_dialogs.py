@@ -76,8 +76,8 @@ class ReleaseDialog(Dialog):
         self.add(_outdated_banner(preview), _unscored_banner(preview), _answer_key_banner(preview))
         self.add(_script_banner(preview))
         self.add(self.table, actions)
-        # Work on paper accepts regrade requests by default, so tell the user.
-        if any(line.row.is_on_paper for line in preview.lines):
+        # Tell the user if this kind of work accepts regrade requests by default.
+        if any(line.row.kind.regrade_days for line in preview.lines):
             self._regrades = label("", "muted")
             self.add(self._regrades)
             self.tasks.start(self._load_regrade_window(), on_error=self.show_error)
@@ -324,7 +324,7 @@ def script_update_banner(student: GradingRow) -> Banner:
 
 def _answer_key_banner(preview: ReleasePreview) -> Banner:
     text = _("Results include the correct answers, and some students still have attempts left.")
-    if any(line.row.is_on_paper for line in preview.lines):
+    if any(line.row.kind.has_scripts for line in preview.lines):
         text = _(
             "Results include the correct answers, and some students have no script. "
             "If they will sit this test later, release it afterwards."

@@ -471,7 +471,7 @@ class GradebookPage(Page, ViewStateMixin):
             return
         former = [line.student for line in self.table.rows.rows if line.former]
         scoring = None
-        if item.assignment.quiz is not None and item.assignment.content.is_on_paper:
+        if item.assignment.quiz is not None and item.assignment.content.kind.has_scripts:
             scoring = BackgroundScoring(self, item.assignment.assignment, tuple(former))
             await scoring.finish()
         preview = await preview_release(self.session, assignment=item.assignment.assignment, former=former)

@@ -24,10 +24,10 @@ class BulkDownloadDialog(Dialog):
     def __init__(
         self, parent: QWidget, context: PageContext, grading_list: GradingList, folder: Path
     ) -> None:
-        is_on_paper = grading_list.row.content.is_on_paper
-        title = _("Download all scripts") if is_on_paper else _("Download all submissions")
+        has_scripts = grading_list.row.content.kind.has_scripts
+        title = _("Download all scripts") if has_scripts else _("Download all submissions")
         super().__init__(parent, "bulk", title, _("&Close"), context.messages, width=560)
-        self._is_on_paper = is_on_paper
+        self._has_scripts = has_scripts
         self._context = context
         self._grading_list = grading_list
         self._folder = folder
@@ -43,7 +43,7 @@ class BulkDownloadDialog(Dialog):
         self._open_button = button(
             _("&Open folder"), "bulk.open", icon_name="open", on_click=lambda: self._show_folder()
         )
-        resume = _("&Start again") if is_on_paper else _("&Resume")
+        resume = _("&Start again") if has_scripts else _("&Resume")
         self._resume_button = button(resume, "bulk.resume", icon_name="download", on_click=self._start)
         self.add(
             vbox(self._count, self.bar, self._name, gap=6),
@@ -68,7 +68,7 @@ class BulkDownloadDialog(Dialog):
         self.tasks.start(self._download(), key="download", on_error=self._on_error)
 
     async def _download(self) -> None:
-        download = download_scripts if self._is_on_paper else api.download_submissions
+        download = download_scripts if self._has_scripts else api.download_submissions
         result = await download(
             self._context.session,
             assignment=self._grading_list.row.assignment,
@@ -81,7 +81,7 @@ class BulkDownloadDialog(Dialog):
             "{n} edited files kept",
             result.modified,
         )
-        missing = _("{n} without a script") if self._is_on_paper else _("{n} not submitted")
+        missing = _("{n} without a script") if self._has_scripts else _("{n} not submitted")
         parts = [
             ngettext("{n} file downloaded", "{n} files downloaded", result.written).format(n=result.written),
             *([_("{n} already downloaded").format(n=result.skipped)] if result.skipped else []),
@@ -110,7 +110,7 @@ class BulkDownloadDialog(Dialog):
         """Cancel the download, leaving the dialog open."""
         self.tasks.cancel()
         text = _("Download stopped. Choose “Resume” to download the remaining files.")
-        self.outcome.set_message(_("Download stopped.") if self._is_on_paper else text, "warning")
+        self.outcome.set_message(_("Download stopped.") if self._has_scripts else text, "warning")
         self._resume_button.show()
         self._finish()
 

@@ -66,14 +66,13 @@ class GradingMenu:
     def set_grading_list(self, grading_list: GradingList) -> None:
         """Offer the actions that suit the kind of work."""
         self.grading_list = grading_list
-        is_on_paper = grading_list.row.content.is_on_paper
-        has_files = not (grading_list.row.content.is_topic or is_on_paper)
+        kind = grading_list.row.content.kind
         applies = {
-            "live": grading_list.row.quiz is None and has_files,
-            "download": has_files,
-            "download_scripts": is_on_paper,
-            "scripts": is_on_paper,
-            "return": has_files,
+            "live": grading_list.row.quiz is None and kind.has_workspaces,
+            "download": kind.has_versions,
+            "download_scripts": kind.has_scripts,
+            "scripts": kind.has_scripts,
+            "return": kind.has_versions,
         }
         for name, is_visible in applies.items():
             self.button.findChild(QAction, f"grading.more.{name}").setVisible(is_visible)

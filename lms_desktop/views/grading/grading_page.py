@@ -36,6 +36,7 @@ from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions.submissions import SubmissionRow
 from lms_desktop.views.annotations.annotated_view import AnnotatedView
@@ -82,7 +83,7 @@ def _default_version(row: GradingRow) -> SubmissionRow | None:
 
 
 def _summary_template(grading_list: GradingList) -> str:
-    if grading_list.row.content.is_on_paper:
+    if grading_list.row.content.kind.has_scripts:
         return _(
             "{course_title}  ·  {submitted} of {count} scanned  ·  {waiting} to grade  ·  {drafts} to release"
         )
@@ -223,11 +224,11 @@ class GradingPage(Page):
         self._viewer = vbox(self._files_pane)
         return wrap_layout(vbox(wrap_layout(self._viewer), self.form.details, gap=6, stretch=0))
 
-    def _score_quiz(self, *, is_on_paper: bool) -> None:
+    def _score_quiz(self, kind: WorkKind) -> None:
         if self.quiz is None:
-            pane = ScriptAnswersPane if is_on_paper else QuizAnswersPane
+            pane = ScriptAnswersPane if kind.has_scripts else QuizAnswersPane
             self.quiz = pane(self, self._assignment, self._former)
-            if is_on_paper:
+            if kind.has_scripts:
                 self._paper_tabs = named(QTabWidget(), "grading.paper_tabs", _("Answers and script"))
                 self._paper_tabs.addTab(self.quiz, _("Answers"))
                 self._paper_tabs.addTab(self._files_pane, _("Script"))
@@ -298,10 +299,10 @@ class GradingPage(Page):
         grading_list = await loading
         self.menu.set_grading_list(grading_list)
         self.course_id = grading_list.row.course
-        if grading_list.row.content.is_topic:
+        if grading_list.row.content.kind.has_posts:
             self._show_posts_pane()
         if grading_list.row.quiz is not None:
-            self._score_quiz(is_on_paper=grading_list.row.content.is_on_paper)
+            self._score_quiz(grading_list.row.content.kind)
         grading_list = await self._rubric_actions.prepare(grading_list)
         self.show_grading_list(grading_list, is_stale=saves_before != self.autosaver.completed_saves)
         await self._duplicates_banner.load_starter(grading_list.row)
@@ -395,7 +396,7 @@ class GradingPage(Page):
             shown.script.version,
             shown.script.error,
         )
-        if current.submission != shown.submission or current.is_topic or is_new_script:
+        if current.submission != shown.submission or current.kind.has_posts or is_new_script:
             self._show_version(version)
         elif self._failed_version is not None and self._failed_version not in current.versions:
             self._show_version(version)  # Its key has since been rewrapped for this user.
@@ -500,7 +501,7 @@ class GradingPage(Page):
     def _show_version(self, version: SubmissionRow | None) -> None:
         self._returner.watch(None)
         self.form.versions.show_open(version)
-        if self._row is not None and self._row.is_on_paper:
+        if self._row is not None and self._row.kind.has_scripts:
             self._show_script()
             if self.quiz is None:
                 return

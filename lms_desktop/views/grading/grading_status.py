@@ -28,7 +28,7 @@ def _waiting_badge(student: GradingRow) -> Badge | None:
     if student.has_stale_zero:
         return _("Work arrived"), "warning"
     if student.is_outdated:
-        return _("Work arrived") if student.is_topic else _("Resubmitted"), "accent"
+        return _("Work arrived") if student.kind.has_posts else _("Resubmitted"), "accent"
     if student.needs_resubmission:
         return _("Returned"), "warning"
     if student.latest_grade is not None and awaits_marks(student.latest_grade) and not student.exempt:
@@ -53,9 +53,9 @@ def _grade_badge(student: GradingRow) -> Badge | None:
 def _submission_badge(student: GradingRow) -> Badge:
     if student.exempt:
         return _("Exempt") if student.is_assigned else _("Not assigned"), ""
-    if student.is_topic:
+    if student.kind.has_posts:
         return _post_badge(student)
-    if student.is_on_paper:
+    if student.kind.has_scripts:
         return _script_badge(student)
     if student.current_version is None and not student.expects_work:
         return _("Not graded"), ""
@@ -113,7 +113,7 @@ def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bo
 
 
 def _has_work(student: GradingRow) -> bool:
-    if student.is_on_paper:
+    if student.kind.has_scripts:
         return student.has_script
     is_done_in_class = not student.expects_work and student.grading is not GradingType.UNGRADED
     return student.current_submission is not None or is_done_in_class

@@ -17,9 +17,9 @@ from lms_desktop.client.grading.regrade_requests import (
 )
 from lms_desktop.client.grading.regrading import regrade
 from lms_desktop.i18n import _, pgettext
+from lms_desktop.school.courses.work_kinds import PAPER_WINDOW_DAYS
 from lms_desktop.school.grading.regrade_requests import (
     MAX_WINDOW_DAYS,
-    PAPER_WINDOW_DAYS,
     RegradeWindowRow,
     RegradeWindowSet,
 )

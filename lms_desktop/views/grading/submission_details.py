@@ -42,9 +42,9 @@ class SubmissionDetails(ScrollPage):
 
 def describe_work(student: GradingRow, zone: str) -> str:
     """Say which version is graded and when it arrived, or why there is none."""
-    if student.is_topic and not student.exempt:
+    if student.kind.has_posts and not student.exempt:
         return _describe_first_post(student, zone)
-    if student.is_on_paper and not student.exempt:
+    if student.kind.has_scripts and not student.exempt:
         return _describe_script(student)
     version = student.counted_version or student.current_version
     is_extended = student.reason is DeadlineSource.EXTENSION

@@ -82,7 +82,7 @@ class VersionPicker(QWidget):
         if shown is not None:
             self._list.setCurrentIndex(row.versions.index(shown))
         self._list.setVisible(len(titles) > 1)
-        if row.is_topic:
+        if row.kind.has_posts:
             self._show_post_choices(row)
         else:
             self._show_choices(row, shown)

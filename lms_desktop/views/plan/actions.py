@@ -290,7 +290,7 @@ class PlanActions:
         )
 
     async def _is_printed(self, item: PlanItem) -> bool:
-        if not (item.record and item.summary.is_on_paper):
+        if not (item.record and item.summary.work_kind.can_print):
             return False
         return await has_printed_questions(self._session, course=self._course, assignment=item.record)
 

@@ -200,7 +200,7 @@ class AssignmentPage(Page):
         await self._show(details)
         if is_first_load:
             self.context.run_in_background(self._mark_seen(details))
-        if details.row.content.is_on_paper:
+        if details.row.content.kind.has_scripts:
             self.context.run_in_background(mark_script_seen(self.session, assignment=self._assignment))
         else:
             self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
@@ -245,7 +245,7 @@ class AssignmentPage(Page):
             self.quiz_panel.hide()
         elif details.row.quiz is not None:
             await self.quiz_panel.load(details)
-        elif self.session.person.role is Role.STUDENT and details.row.content.is_topic:
+        elif self.session.person.role is Role.STUDENT and details.row.content.kind.has_posts:
             await self._load_discussion()
         elif self.session.person.role is Role.STUDENT:
             await self.workspace_panel.load(details)
@@ -265,7 +265,9 @@ class AssignmentPage(Page):
         self._title.setText(content.title)
         due = _("no due date")
         if deadline.has_due_date and deadline.status.is_assigned:
-            due = deadline.due_text if content.is_on_paper else _("due {time}").format(time=deadline.due_text)
+            due = (
+                deadline.due_text if content.kind.is_event else _("due {time}").format(time=deadline.due_text)
+            )
         self._subtitle.setText("  ·  ".join((deadline.status.course_title, due, format_grading(content))))
         self._notice.set_message(*resubmission_notice(details))
         text, tone = assignment_badge(details)
@@ -298,7 +300,7 @@ class AssignmentPage(Page):
             ):
                 widget.hide()
             return
-        if content.is_topic:
+        if content.kind.has_posts:
             closing = deadline.closing_text() if deadline.accepts_submissions else ""
             self._closing.setText(closing)
             self._closing.setVisible(bool(closing))
@@ -405,7 +407,7 @@ class AssignmentPreviewPage(AssignmentPage):
     async def load(self) -> None:
         details = await load_assignment_preview(self.session, assignment=self._assignment)
         await self._show(details)
-        if details.row.content.is_topic:
+        if details.row.content.kind.has_posts:
             if self._topic is None:
                 self._topic = TopicPreview()
                 self._work.addWidget(self._topic)

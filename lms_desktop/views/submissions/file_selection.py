@@ -23,7 +23,6 @@ from lms_desktop.client.submissions import temp_files, unsubmitted, working_copi
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.client.submissions.typed_answers import prepare_typed_answer
 from lms_desktop.i18n import _
-from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.system import filesystem
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.file_picker import FilePicker
@@ -165,7 +164,7 @@ class FileSelection(QWidget):
 
     async def _find_typed_answer(self) -> None:
         """Offer what the student typed before the assignment was edited to ask for files."""
-        if self._details and self._details.row.content.submission_type is SubmissionType.FILES:
+        if self._details and self._details.row.content.kind.takes_files:
             await self.context.workspaces.typed_answer(self._assignment).load()
             self.show_assignment(self._details)
 

@@ -10,7 +10,6 @@ from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grade_revisions import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.own_grades import format_score, status_badge
-from lms_desktop.client.plan_labels import work_icon
 from lms_desktop.client.report_cards.own_cards import OwnCard, load_own_cards
 from lms_desktop.client.submissions.labels import assignment_badge
 from lms_desktop.client.submissions.student_assignment import (
@@ -191,9 +190,9 @@ class GradesPage(Page):
         clear_layout(self._detail)
         status = details.deadline.status
         open_button = button(
-            _("&Open discussion") if status.is_topic else _("&Open assignment"),
+            _(status.kind.wording.open_action),
             "grades.open",
-            icon_name=work_icon(status),
+            icon_name=status.kind.wording.icon,
             on_click=lambda: self.context.navigate(
                 Route("assignment", status.assignment, status.course_title)
             ),

@@ -24,7 +24,7 @@ from lms_desktop.views.widgets.common import Banner, Card, button, hbox, label, 
 
 async def load_script_card(context: PageContext, row: AssignmentRow) -> QWidget | None:
     """Build the card that leads to the student's script and answers, or None until one is released."""
-    if not row.content.is_on_paper:
+    if not row.content.kind.has_scripts:
         return None
     heading = label(_("Your script"), "section")
     try:

@@ -149,10 +149,12 @@ class QuizPanel(Card):
         self._show_start(attempts, details.deadline)
         self._show_practice(quiz, details, has_attempt=attempts.can_continue)
         self._review.setVisible(bool(reviews) or (settings.practice and len(rows) > len(open_attempts)))
-        self._heading.setText(_("On paper") if quiz.is_on_paper else _heading(settings))
+        self._heading.setText(
+            _heading(settings) if quiz.kind.has_attempts else _(quiz.kind.wording.no_work_badge)
+        )
         conditions = _conditions(settings, attempts.used, attempts.allowed, extra)
-        if quiz.is_on_paper:
-            conditions = [("file", explain_no_work(is_on_paper=True))]
+        if not quiz.kind.has_attempts:
+            conditions = [("file", explain_no_work(quiz.kind))]
         clear_layout(self._facts)
         for icon_name, text in conditions:
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
@@ -162,7 +164,7 @@ class QuizPanel(Card):
     def _show_start(self, attempts: _Attempts, deadline: StudentDeadline) -> None:
         number = len(attempts.rows) + (not attempts.is_open)
         self._route = Route("attempt", attempts.quiz.assignment, deadline.status.course_title, number)
-        if attempts.quiz.is_on_paper:
+        if not attempts.quiz.kind.has_attempts:
             self._notice.set_message("")
             self._start.hide()
             return

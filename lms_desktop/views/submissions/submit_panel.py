@@ -10,7 +10,6 @@ from lms_desktop.client.submissions import submit as api
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails, unsubmit
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.views.screen.autosave import TextAutosave, autosave_notice
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.submissions.answer_editor import TypedAnswerEditor
@@ -198,7 +197,7 @@ class SubmitPanel(Card):
 
     def _show_input(self, details: AssignmentDetails) -> QWidget:
         """Show the file picker or the answer editor, and return the widget to start in."""
-        if details.row.content.submission_type is SubmissionType.FILES:
+        if details.row.content.kind.takes_files:
             self._show_only(self.selection)
             return self.selection.picker.drop_zone.choose
         self._show_only(self._editor)
@@ -439,6 +438,4 @@ def _idle_title(details: AssignmentDetails) -> str:
     status = details.deadline.status
     if details.current_version or status.exempt:
         return _("Your submission")
-    if status.is_on_paper:
-        return _("On paper")
-    return _("Not submitted yet") if status.expects_work else _("Nothing to submit")
+    return _("Not submitted yet") if status.expects_work else _(status.kind.wording.no_work_badge)

@@ -19,7 +19,6 @@ from lms_desktop.client.workspaces import import_export
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.client.workspaces.workspace import Workspace
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.courses.assignments import SubmissionType
 from lms_desktop.views.programming.code_buttons import CodeButtons
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.submissions.quarantine_dialog import QuarantineDialog
@@ -209,7 +208,7 @@ class WorkspacePanel(QWidget):
         has_code = content.files is not None and any(
             file.name.endswith(".py") for file in content.files.files
         )
-        is_preferred = content.submission_type is SubmissionType.FILES and (is_started or has_code)
+        is_preferred = content.kind.takes_files and (is_started or has_code)
         has_program = has_code or self._code.has_tests or requires_code(content.required_files)
         is_program = content.expects_work and has_program
         self._show_folder_controls(is_expanded=is_started or is_program)
@@ -232,7 +231,7 @@ class WorkspacePanel(QWidget):
         assignment has attachments, because they may be starter files.
         """
         content = self.workspace.row.content
-        takes_files = content.submission_type is SubmissionType.FILES or content.files is not None
+        takes_files = content.kind.takes_files or content.files is not None
         is_offered = takes_files and self._can_submit and not is_expanded
         has_link = is_offered and content.files is not None
         for widget in (self._open, self._status):

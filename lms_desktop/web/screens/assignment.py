@@ -68,7 +68,7 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
         _load_rubric(session, assignment),
         list_rejected_submissions(session),
     )
-    if details.row.content.is_topic:
+    if details.row.content.kind.has_posts:
         return _topic_screen(details, rubric, session.zone, is_grade_first=is_grade_first)
     grade = details.grade
     is_quiz = details.row.quiz is not None
@@ -79,7 +79,7 @@ async def show(app: App, assignment: int, *, is_grade_first: bool = False) -> El
     notices = await _list_notices(session, details, rejected)
     work = (
         storable(banner(_("Quizzes are taken and reviewed on a school computer.")))
-        if is_quiz and not details.row.content.is_on_paper
+        if is_quiz and details.row.content.kind.has_attempts
         else await _work(app, details, known_arrival)
     )
     history = None if is_quiz else await _history(app, details)
@@ -176,7 +176,7 @@ async def _load_rubric(session: Session, assignment: int) -> Rubric | None:
 def _summary(details: api.AssignmentDetails, *, is_copy: bool = False) -> Element:
     deadline = details.deadline
     due = format_due(deadline.status.due, deadline.zone, deadline.now) if deadline.status.is_assigned else ""
-    if deadline.status.is_on_paper and deadline.status.is_assigned and deadline.has_due_date:
+    if deadline.status.kind.is_event and deadline.status.is_assigned and deadline.has_due_date:
         due = format_datetime(deadline.status.due, deadline.zone, deadline.now)
     badges = [(_("Submitted"), "success") if details.pending else labels.assignment_badge(details)]
     if is_copy:

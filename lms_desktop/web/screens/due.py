@@ -102,9 +102,9 @@ async def show(app: App) -> Element:
                     due += " " + _("(extended)")
                 badge = None if is_copy and status.needs_resubmission else _badge(status, now, zone)
                 groups.setdefault(_period(status.due, now, zone), []).append(
-                    entry(status, due, "quiz", badge, not status.is_on_paper and pill(_("At school")))
+                    entry(status, due, "quiz", badge, status.kind.has_attempts and pill(_("At school")))
                     if status.assignment in quizzes
-                    else entry(status, due, "discussion" if status.is_topic else "assignment", badge)
+                    else entry(status, due, status.kind.wording.icon, badge)
                 )
         content = [rows(*group) for group in groups.items()]
         nothing = empty("check-circle", _("Nothing is due right now."))
@@ -214,7 +214,7 @@ def _badge(status: SubmissionStatusRow, now: int, zone: str) -> Element | None:
     if status.availability.is_upcoming(now):
         return pill(format_availability(status.availability, now, zone))
     if not status.expects_work:
-        return pill(_("On paper") if status.is_on_paper else _("Nothing to submit"))
+        return pill(_(status.kind.wording.no_work_badge))
     return pill(_("Missing"), "danger") if status.is_missing(now) else None
 
 

@@ -65,7 +65,7 @@ async def show_all(app: App) -> Element:
             pill(_("Submitted")) if entry.assignment in received else pill(*own_grades.status_badge(entry))
         )
         score = entry.released is not None and h("strong", own_grades.format_score(entry))
-        symbol = "discussion" if entry.is_topic else "assignment"
+        symbol = entry.kind.wording.icon
         return row(entry.title, entry.course_title, link("grade", entry.assignment), symbol, score, badge)
 
     newest = sorted(entries, key=lambda entry: entry.released_at or 0, reverse=True)

@@ -60,7 +60,7 @@ MAX_KEPT_PAGES: Final = 30
 
 def summary_part(row: AssignmentRow) -> Element | None:
     """Return the placeholder that leads to the script, if the assignment is on paper."""
-    if not row.content.is_on_paper:
+    if not row.content.kind.has_scripts:
         return None
     key = {"course": row.course, "assignment": row.assignment}
     return part("scripts.summary", "changed", is_quiz=row.quiz is not None, **key)

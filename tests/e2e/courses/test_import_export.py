@@ -269,7 +269,7 @@ def test_a_topic_survives_an_export(classroom: Classroom, tmp_path: Path) -> Non
         (original,) = await omar.query(list_assignments, first)
         (copied,) = await omar.query(list_assignments, await import_new(omar, path))
         assert copied.content == original.content
-        assert (copied.content.is_topic, copied.content.points) == (True, 1500)
+        assert (copied.content.kind.has_posts, copied.content.points) == (True, 1500)
         with zipfile.ZipFile(path) as archive:
             files = {name: archive.read(name) for name in archive.namelist() if name != MODEL_FILE}
         _section, standard, *_files = (await read(pack(path, files))).model.items

@@ -122,7 +122,7 @@ async def test_copies_are_on_paper_and_a_correction_moves_only_unpublished_ones(
     plan = await preview_copy(teacher, course=home, days=7)
     next_year, _skipped = await copy_course(teacher, plan=plan, content=Course("Next", "N", ""))
     for course in (drafted, await post("8C"), next_year):
-        assert (await find_test(teacher, course)).content.is_on_paper
+        assert (await find_test(teacher, course)).content.kind.has_scripts
 
 
 @async_test

@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from lms_desktop.school.courses.assignments import AssignmentEdit, SubmissionType, get_assignment
+from lms_desktop.school.courses.work_kinds import PAPER_WINDOW_DAYS
 from lms_desktop.school.grading.regrade_requests import (
-    PAPER_WINDOW_DAYS,
     RegradeReply,
     RegradeRequest,
     RegradeWindowSet,

@@ -40,7 +40,7 @@ def test_nobody_is_missing_and_nobody_can_submit(classroom: Classroom) -> None:
     item = Dated(classroom, PAPER)
     missing = list_missing_submissions(item.world.db, item.instructor, DUE + DAY)
     assert item.id not in {row.assignment for row in missing}
-    assert item.status().is_on_paper
+    assert item.status().kind.has_scripts
     assert not item.status().is_missing(DUE + DAY)
     assert item.world.apply(item.ann, item.work(START)).result.code == Outcome.NOTHING_TO_SUBMIT
 

@@ -41,7 +41,7 @@ def test_a_discussion_is_written_published_edited_and_duplicated(omar: Actor) ->
     omar.press("coursework.approve_first")
     assert find_label_problems(omar.window) == []
     omar.press("coursework.ok")
-    (row,) = (row for row in omar.run(staff.query(list_assignments, home)) if row.content.is_topic)
+    (row,) = (row for row in omar.run(staff.query(list_assignments, home)) if row.content.kind.has_posts)
     topic = row.content
     assert (topic.topic_mode, topic.grading, topic.due) == (
         TopicMode.APPROVE_FIRST,

@@ -78,7 +78,7 @@ def test_an_assignment_on_paper_stays_graded_and_cannot_be_submitted(open_app) -
     omar.press("coursework.ok")
     omar.wait_until(lambda: omar.page.work.row is not None)
     row = omar.page.work.row
-    assert (row.content.is_on_paper, row.content.grading) == (True, GradingType.POINTS)
+    assert (row.content.kind.has_scripts, row.content.grading) == (True, GradingType.POINTS)
     assert not omar.page.findChild(QAbstractButton, "coursework.live").isVisible()
     assert_only_on_paper(omar, mia, row)
 
@@ -151,5 +151,5 @@ def test_a_quiz_that_is_edited_to_be_on_paper_warns_and_cannot_be_started(open_a
     omar.press("coursework.ok")
     omar.wait_until(lambda: omar.page.work.row is not None)
     row = omar.page.work.row
-    assert (row.content.is_on_paper, row.quiz) == (True, QuizSettings())
+    assert (row.content.kind.has_scripts, row.quiz) == (True, QuizSettings())
     assert_only_on_paper(omar, mia, row)

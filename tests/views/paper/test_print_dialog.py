@@ -61,7 +61,7 @@ def test_a_quiz_moves_to_paper_is_saved_as_pdfs_and_warns_before_unpublishing(
     assert "could already read these questions" in omar.visible_text(omar.dialog("move_to_paper"))
     omar.press("move_to_paper.ok")
     omar.wait_for_text("4 copies  ·  4 sheets")
-    omar.wait_until(lambda: omar.page.work.row is not None and omar.page.work.content.is_on_paper)
+    omar.wait_until(lambda: omar.page.work.row is not None and omar.page.work.content.kind.has_scripts)
     assert stored_runs(omar) == []
 
     with patch.object(print_dialog, "store_run", side_effect=InvalidInputError("Not stored.")):

@@ -166,7 +166,7 @@ async def _load_quiz(session: Session, item: PlanItem, work: Coursework) -> Copy
         "grading": None,  # follows from `practice`
         "points": 0 if content.points == key.points else content.points,
         "questions": _comparable_questions(key),
-        "is_on_paper": content.is_on_paper,
+        "is_on_paper": content.kind.has_scripts,
         **asdict(settings),
     }
     return CopyState(work.course, item, content, work.row.revision if work.row else 0, values, work)

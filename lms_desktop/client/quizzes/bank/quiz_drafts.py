@@ -148,7 +148,7 @@ def as_quiz_draft(content: Assignment, plan: QuizPlan) -> QuizDraft:
         selected_only=content.selected_only,
         opens=content.opens,
         closes=content.closes,
-        is_on_paper=content.is_on_paper,
+        is_on_paper=content.kind.has_scripts,
     )
 
 

@@ -147,7 +147,7 @@ class QuizReviewPage(ViewStateMixin, Page):
     async def load(self) -> None:
         quiz = await load_quiz(self.session, self._assignment)
         self.course_id = quiz.course
-        if quiz.is_on_paper:
+        if quiz.kind.has_scripts:
             await self._load_on_paper(quiz)
             return
         attempt = await load_own_review(self.session, quiz)

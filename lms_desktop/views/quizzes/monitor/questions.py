@@ -142,7 +142,7 @@ class ItemAnalysisTab(QWidget):
             "A low average means a difficult question. Discrimination, from -1 to 1, shows whether stronger "
             "students did better on it; it needs at least five students."
         )
-        basis = "" if results.quiz.is_on_paper else _("Based on first attempts.")
+        basis = _("Based on first attempts.") if results.quiz.kind.has_attempts else ""
         self._hint.setText(f"{basis} {hint}".strip())
         key = results.key
         rows = [

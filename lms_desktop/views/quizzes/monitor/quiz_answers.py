@@ -76,7 +76,7 @@ class BackgroundScoring:
     async def add_warnings(self, release: Dialog) -> None:
         """Add warnings to the release dialog, for example about ungraded answers or late attempts."""
         results = await self.scorer.load()
-        if results.quiz.is_on_paper:
+        if results.quiz.kind.has_scripts:
             progress = await asyncio.to_thread(count_progress, results)
             if progress.unclear or progress.ungraded:
                 text = _("Scripts with unclear marks or ungraded answers have no total yet.")

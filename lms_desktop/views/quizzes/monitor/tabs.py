@@ -13,6 +13,7 @@ from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.grading.quiz_scoring import QuizResults
 from lms_desktop.client.grading.script_questions import count_progress
 from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school.courses.work_kinds import WorkKind
 from lms_desktop.views.grade_changes.preview import GradeChangesDialog
 from lms_desktop.views.grade_changes.release_dialogs import ReleaseDialog
 from lms_desktop.views.quizzes.monitor.paper_progress import (
@@ -39,7 +40,7 @@ class QuizResultTabs:
     quiz on paper has no `students` monitor, and shows what is left to check and grade instead.
     """
 
-    def __init__(self, page: Page, assignment: int, *, is_on_paper: bool) -> None:
+    def __init__(self, page: Page, assignment: int, kind: WorkKind) -> None:
         self._page = page
         self._assignment = assignment
         self.session = page.session
@@ -47,7 +48,7 @@ class QuizResultTabs:
         self._scoring = BackgroundScoring(page, assignment)
         self.counts = label("", "muted", wrap=True)
         self.status = wrap_layout(hbox(self.counts, self._scoring.progress, stretch=0))
-        self._queues = ScriptQueueButtons(page, "monitor", assignment) if is_on_paper else None
+        self._queues = ScriptQueueButtons(page, "monitor", assignment) if kind.has_scripts else None
         if self._queues is not None:
             self.status.layout().addWidget(self._queues)
         self.release = button(
@@ -68,7 +69,7 @@ class QuizResultTabs:
         self._scores.setFixedHeight(CHART_HEIGHT)
         heading = hbox(label(_("Scores (%)"), "strong"), self._summary, gap=12, stretch=1)
         scores = Card(heading, self._scores, gap=4, padding=12)
-        self.students = None if is_on_paper else StudentMonitor(page)
+        self.students = StudentMonitor(page) if kind.has_attempts else None
         self.questions = ItemAnalysisTab(page, self._scoring.scorer, scores)
         self._polling: asyncio.Task[None] | None = None
         self._timer = QTimer(page, interval=POLL_MS)
@@ -131,7 +132,7 @@ class QuizResultTabs:
         self._scores.set_bars(percent_histogram(100 * total / max(possible, 1) for total in points))
         self._scores.setVisible(bool(points))
         nothing_graded = N_("No attempt is fully graded yet.")
-        if results.quiz.is_on_paper:
+        if results.quiz.kind.has_scripts:
             nothing_graded = N_("No script is fully graded yet.")
         self._summary.setText(
             _("Mean {mean} and median {median}, out of {possible} points").format(

@@ -293,7 +293,7 @@ async def _try_to_read(outsider: Session, teacher: Session, course: int) -> None
     versions = [
         version
         for work in await teacher.query(list_assignments, course)
-        if not work.content.is_topic
+        if not work.content.kind.has_posts
         for row in (await load_grading_list(teacher, assignment=work.assignment)).rows
         for version in row.versions
     ]
