@@ -32,6 +32,7 @@ nav:
       - guides/data-protection.md
       - guides/scripting.md
       - guides/home-access.md
+      - guides/from-source.md
       - guides/usb-stick.md
       - guides/install-debian.md
       - guides/install-windows.md
