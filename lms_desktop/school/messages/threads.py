@@ -284,7 +284,11 @@ def _add_thread(
     student: int,
     conversation: bytes | None,
 ) -> int:
-    """Store a thread and return its ID. The student and their staff may each start `MAX_THREADS`."""
+    """Store a thread and return its ID.
+
+    In each course, a student may start `MAX_THREADS` threads. The staff together may start as many with that
+    student.
+    """
     is_from_student = ctx.author == student
     sql = "SELECT count(*) FROM school_threads WHERE student = ? AND course = ? AND (author = student) = ?"
     count = select_int(db, sql, (student, command.course, is_from_student))

@@ -301,8 +301,8 @@ class PagesTab(QWidget):
     def _join(self) -> None:
         """Append the selected pages to the script that was scanned just before them.
 
-        If the selection is a whole script that Split created, only its first page is moved, because the
-        following pages may belong to another student.
+        If the selection is a whole unassigned script whose first page has no printed code, only that page
+        is moved, because the following pages may belong to another student.
         """
         pages = self._selected
         if self._is_whole_stack_selected() and self._pile_pages(pages)[0].copy is None:

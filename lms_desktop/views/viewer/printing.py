@@ -176,7 +176,11 @@ def _draw_page(
 
 
 def _page_sizes(document: PreviewDocument) -> list[tuple[float, float]]:
-    """Open the document and return its page sizes in points. Blocks, and may raise `FileWriteError`."""
+    """Open the document and return its page sizes in points. Blocking.
+
+    Raises:
+        FileWriteError: The document cannot be opened.
+    """
     try:
         result = document.open()
     except ResourceLimitError:
