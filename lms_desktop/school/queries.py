@@ -58,6 +58,9 @@ def query(run: Any = None, /, *, remote: Remote | None = None) -> Any:
 
     Args:
         remote: What a student may see of it through the gateway. By default, nothing.
+
+    Raises:
+        TypeError: `remote` does not fit the function's arguments or rows.
     """
     return partial(_register, remote=remote) if run is None else _register(run, remote)
 
@@ -67,7 +70,10 @@ def _register(run: Q, remote: Remote | None) -> Q:
     (row,) = typing.get_args(hints.pop("return"))
     _database, *arguments = hints.values()
     assert run.__name__ not in QUERIES, f"duplicate query {run.__name__}"
-    QUERIES[run.__name__] = Query(run, row, tuple(arguments), inspect.signature(run), remote)
+    signature = inspect.signature(run)
+    if remote is not None:
+        remote.validate(run.__name__, signature.parameters, typing.get_origin(row) or row)
+    QUERIES[run.__name__] = Query(run, row, tuple(arguments), signature, remote)
     return run
 
 

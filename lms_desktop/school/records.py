@@ -48,7 +48,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -783,7 +783,15 @@ def _is_remote_row(viewer: Viewer, row: RecordRow) -> bool:
     return RECORD_TYPES[row.type].is_remote_for(viewer.db, row.assignment)
 
 
-@query(remote=Remote("reader", allows=_is_remote_type, where=_is_remote_row))
+@query(
+    remote=Remote(
+        "reader",
+        rows=Scope.OWN_WORK,
+        arguments=Scope.COURSE | Scope.ASSIGNMENT,
+        allows=_is_remote_type,
+        where=_is_remote_row,
+    )
+)
 def list_records(  # noqa: PLR0913
     db: Database,
     record_type: str,

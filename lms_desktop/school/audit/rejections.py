@@ -9,10 +9,7 @@ from typing import Final
 from msgspec.structs import astuple, replace
 
 from lms_desktop.i18n import N_
-from lms_desktop.school.courses.courses import (
-    require_staff_for_student,
-    teaches_student_sql,
-)
+from lms_desktop.school.courses.courses import require_staff_for_student, teaches_student_sql
 from lms_desktop.school.courses.drafts import find_assignment
 from lms_desktop.school.discussions.posts import TopicPost, TopicPostEdit
 from lms_desktop.school.encrypted_items import EncryptedItem
@@ -22,7 +19,7 @@ from lms_desktop.school.people.erasures import erasure_mark, has_unmarked_erasur
 from lms_desktop.school.people.people import Role, get_person
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RecordSave
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     COMMAND_SPECS,
     ORIGIN_COLUMNS,
@@ -401,7 +398,7 @@ WHERE {{where}}
 """
 
 
-@query(remote=Remote("author", scoped=False))
+@query(remote=Remote("author", rows=Scope.ANY_COURSE))
 def list_own_rejections(db: Database, author: int) -> list[RejectionRow]:
     """Return up to `MAX_REJECTION_ROWS` of a person's rejected commands, newest first.
 

@@ -12,7 +12,7 @@ from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publis
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import ReaderRow, add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -290,10 +290,10 @@ LEFT JOIN school_announcements_seen d ON d.announcement = a.announcement AND d.p
 _NEWEST_FIRST = f"ORDER BY a.position DESC LIMIT {limits.MAX_ANNOUNCEMENTS_PER_QUERY}"
 
 
-_FOR_READER = Remote("person", blank={"readers": 0, "audience": 0})
+_HIDDEN_COUNTS = {"readers": 0, "audience": 0}
 
 
-@query(remote=_FOR_READER)
+@query(remote=Remote("person", rows=Scope.COURSE, arguments=Scope.COURSE, blank=_HIDDEN_COUNTS))
 def list_announcements(db: Database, person: int, course: int) -> list[AnnouncementRow]:
     """Return the latest announcements of a course (0 for school-wide), newest first.
 
@@ -305,7 +305,7 @@ def list_announcements(db: Database, person: int, course: int) -> list[Announcem
     )
 
 
-@query(remote=_FOR_READER)
+@query(remote=Remote("person", rows=Scope.COURSE, blank=_HIDDEN_COUNTS))
 def list_announcements_for_person(db: Database, person: int) -> list[AnnouncementRow]:
     """Return the latest announcements of the school and of a person's active courses, newest first.
 
@@ -322,7 +322,7 @@ def list_announcements_for_person(db: Database, person: int) -> list[Announcemen
     return fetch_rows(AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person}))
 
 
-@query(remote=_FOR_READER)
+@query(remote=Remote("person", rows=Scope.COURSE, blank=_HIDDEN_COUNTS))
 def get_announcement(db: Database, number: int, person: int) -> list[AnnouncementRow]:
     """Return an announcement by ID, or no rows if `person` cannot see it."""
     return fetch_rows(

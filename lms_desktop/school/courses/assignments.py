@@ -22,7 +22,7 @@ from lms_desktop.school.courses.materials import Files
 from lms_desktop.school.courses.quiz_definition import QuizDefinition
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -565,14 +565,14 @@ FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
 """
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.COURSE))
 def list_assignments(db: Database, course: int) -> list[AssignmentRow]:
     """Return a course's assignments, sorted by due date."""
     where = "WHERE a.course = ? ORDER BY r.due, a.position"
     return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + where, (course,)))
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.COURSE | Scope.ASSIGNMENT))
 def get_assignment(db: Database, number: int) -> list[AssignmentRow]:
     """Return an assignment by ID, or no rows."""
     return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + "WHERE a.assignment = ?", (number,)))
@@ -585,7 +585,7 @@ class UnseenAssignmentRow(Row):
     published: int
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.ASSIGNMENT))
 def list_unseen_assignments(db: Database, student: int) -> list[UnseenAssignmentRow]:
     """Return the assignments of a student's courses that they have not opened."""
     sql = """

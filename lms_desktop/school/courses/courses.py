@@ -19,7 +19,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, get_erasure_stamp
 from lms_desktop.school.people.people import NAME_ORDER_SQL, Role, role_of
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -742,7 +742,7 @@ ORDER BY r.title, c.course
 
 _OWN_COURSES = Remote(
     "person",
-    scoped=False,  # Former students keep their grades.
+    rows=Scope.ANY_COURSE,  # Former students keep their grades.
     where=lambda viewer, row: viewer.exists(
         "school_enrolments WHERE course = :key AND student = :student", row.course
     ),
@@ -819,7 +819,7 @@ def list_groups(db: Database, course: int) -> list[GroupRow]:
     return fetch_rows(GroupRow, db.execute(_GROUPS, (course,)), assistants)
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.NONE, arguments=Scope.COURSE))
 def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
     """Return the staff public key to which a student's items must be encrypted.
 
@@ -842,7 +842,7 @@ def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
     return fetch_rows(StaffKeyRow, cursor, lambda _row: {"erasure_stamp": get_erasure_stamp(db)[0].stamp})
 
 
-@query(remote=Remote("students"))
+@query(remote=Remote("students", rows=Scope.NONE, arguments=Scope.COURSE))
 def list_staff_keys(
     db: Database,
     course: int,

@@ -12,7 +12,7 @@ from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publis
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import ReaderRow, add_revision, revision_eraser
 from lms_desktop.school.rules import (
     CommandContext,
@@ -344,10 +344,15 @@ JOIN school_plan p ON p.record = m.material
 """
 
 
-_PUBLISHED = Remote("person", where=lambda _viewer, row: not row.archived, blank={"readers": 0})
+def _is_published(_viewer: Viewer, row: MaterialRow) -> bool:
+    return not row.archived
 
 
-@query(remote=_PUBLISHED)
+@query(
+    remote=Remote(
+        "person", rows=Scope.COURSE, arguments=Scope.COURSE, where=_is_published, blank={"readers": 0}
+    )
+)
 def list_materials(db: Database, course: int, person: int) -> list[MaterialRow]:
     """Return a course's materials in display order, with `person`'s read status."""
     return fetch_rows(
@@ -359,7 +364,7 @@ def list_materials(db: Database, course: int, person: int) -> list[MaterialRow]:
     )
 
 
-@query(remote=_PUBLISHED)
+@query(remote=Remote("person", rows=Scope.COURSE, where=_is_published, blank={"readers": 0}))
 def get_material(db: Database, number: int, person: int) -> list[MaterialRow]:
     """Return a material by ID with `person`'s read status, or no rows."""
     return fetch_rows(
@@ -368,7 +373,7 @@ def get_material(db: Database, number: int, person: int) -> list[MaterialRow]:
     )
 
 
-@query(remote=Remote("student", blank={"readers": 0}))
+@query(remote=Remote("student", rows=Scope.COURSE, blank={"readers": 0}))
 def list_unread_materials(db: Database, student: int) -> list[MaterialRow]:
     """Return the materials whose current revision a student has not read, newest first."""
     where = """

@@ -27,7 +27,7 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -199,7 +199,7 @@ def _may_be_own(viewer: Viewer, row: OverrideIdRow | OverrideRow) -> bool:
     return viewer.exists(f"{rows} WHERE o.override = :key", row.override)
 
 
-@query(remote=Remote("person", scoped=False, where=_may_be_own))
+@query(remote=Remote("person", rows=Scope.ANY_COURSE, where=_may_be_own))
 def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
     """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
 
@@ -221,7 +221,7 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
     return fetch_rows(OverrideIdRow, cursor)
 
 
-@query(remote=Remote(scoped=False, where=_may_be_own, blank={"assistants": b""}))
+@query(remote=Remote(rows=Scope.ANY_COURSE, where=_may_be_own, blank={"assistants": b""}))
 def list_overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
     """Return the overrides with the given IDs, in log order."""
     sql = f"""

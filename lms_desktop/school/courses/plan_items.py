@@ -8,7 +8,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.school.courses.sections import Section
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.queries import Row, query
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.schema import Database
 from lms_desktop.wire import Since, decode, values_since
 
@@ -114,7 +114,11 @@ def _is_listed(viewer: Viewer, row: PlanItemRow) -> bool:
     return not row.archived and (not is_work or row.record in viewer.assignments)
 
 
-@query(remote=Remote("person", where=_is_listed, blank={"has_overrides": False}))
+@query(
+    remote=Remote(
+        "person", rows=Scope.NONE, arguments=Scope.COURSE, where=_is_listed, blank={"has_overrides": False}
+    )
+)
 def list_plan_items(db: Database, course: int, person: int) -> list[PlanItemRow]:
     """Return all entries of a course's plan in order."""
     sql = """

@@ -6,7 +6,7 @@ from lms_desktop.school.courses.drafts import PUBLISHERS, DraftReference, publis
 from lms_desktop.school.courses.plan import clear_plan_record
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import add_revision, revision_eraser
 from lms_desktop.school.rules import CommandContext, RuleResult, insert, register_tables, require_row, rule
 from lms_desktop.school.schema import Command, Database, Number, Text, Title, Trait
@@ -159,13 +159,13 @@ def _is_in_own_course(viewer: Viewer, row: SectionRow) -> bool:
     return viewer.exists(f"{rows} WHERE section = :key AND student = :student AND active", row.section)
 
 
-@query(remote=Remote(where=_is_in_own_course))
+@query(remote=Remote(rows=Scope.NONE, where=_is_in_own_course))
 def get_section(db: Database, section: int) -> list[SectionRow]:
     """Return a heading, or no rows if it is not published."""
     return fetch_rows(SectionRow, db.execute(_SECTIONS + "WHERE s.section = ?", (section,)))
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE))
 def list_sections(db: Database, course: int) -> list[SectionRow]:
     """Return a course's published sections and subheadings in the order of its plan."""
     sql = _SECTIONS + "WHERE s.course = ? ORDER BY p.sort_order"

@@ -32,7 +32,7 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import StableIdRow, get_stable_id
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -234,7 +234,7 @@ def _decode_holders(row: dict[str, Any]) -> dict[str, Any]:
     return {"holders": msgspec.json.decode(row["holders"], type=tuple[int, ...])}
 
 
-@query(remote=Remote("reader"))
+@query(remote=Remote("reader", rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.ASSIGNMENT))
 def list_topic_keys(db: Database, assignment: int, reader: int) -> list[TopicKeyRow]:
     """Return the keys of a published topic, oldest first."""
     sql = f"""{_KEYS} WHERE (t.course, t.stable_id) = (

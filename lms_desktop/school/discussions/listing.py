@@ -23,7 +23,7 @@ from lms_desktop.school.discussions.topics import (
 from lms_desktop.school.encrypted_items import ITEM_COLUMNS, EncryptedRow, join_item
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.schema import Database
 
 POSTS_PER_PAGE: Final = 40
@@ -181,7 +181,7 @@ def _as_placeholder(row: TopicPostRow) -> TopicPostRow:
     )
 
 
-@query(remote=Remote("reader"))
+@query(remote=Remote("reader", rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.ASSIGNMENT))
 def list_topic_posts(
     db: Database,
     assignment: int,
@@ -217,7 +217,7 @@ def list_topic_posts(
     ]
 
 
-@query(remote=Remote("reader"))
+@query(remote=Remote("reader", rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.ASSIGNMENT))
 def list_post_versions(db: Database, assignment: int, reader: int, post: int) -> list[TopicPostRow]:
     """Return a post's versions, oldest first, if `reader` is its author or one of its moderators."""
     sql = f"""
@@ -292,7 +292,7 @@ class RejectedPostRow(Row):
     timestamp: int
 
 
-@query(remote=Remote("author"))
+@query(remote=Remote("author", rows=Scope.COURSE, arguments=Scope.ASSIGNMENT))
 def list_rejected_posts(db: Database, assignment: int, author: int) -> list[RejectedPostRow]:
     """Return a person's rejected posts and edits in a topic, newest first, up to `MAX_REJECTED_POSTS`.
 
@@ -358,7 +358,7 @@ class TopicReplyRow(Row):
     timestamp: int
 
 
-@query(remote=Remote("reader"))
+@query(remote=Remote("reader", rows=Scope.COURSE | Scope.ASSIGNMENT))
 def list_unread_topic_replies(db: Database, reader: int) -> list[TopicReplyRow]:
     """Return up to `MAX_REPLY_NOTICES` unread replies to a student in their current courses, newest first."""
     sql = f"""

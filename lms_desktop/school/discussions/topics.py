@@ -24,7 +24,7 @@ from lms_desktop.school.courses.assignments import (
 from lms_desktop.school.deadlines import has_passed
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables, require_row
 from lms_desktop.school.schema import Database
 
@@ -221,7 +221,7 @@ WHERE {IS_TOPIC_SQL}
 """
 
 
-@query(remote=Remote("reader"))
+@query(remote=Remote("reader", rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.ASSIGNMENT))
 def get_topic(db: Database, assignment: int, reader: int) -> list[TopicRow]:
     """Return a topic as `reader` sees it, or no rows if the assignment is not a published topic."""
     params = {"assignment": assignment, "reader": reader}

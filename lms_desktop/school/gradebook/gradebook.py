@@ -13,7 +13,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordRow, RecordSave, Writers
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import CommandContext, require
 from lms_desktop.school.schema import Database, Numbers, Points, Title
 from lms_desktop.school.submissions.submission_status import SUBMITTED_SQL
@@ -85,7 +85,7 @@ class LateDefaultRow(Row):
     zone: str
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE))
 def get_late_default(db: Database, course: int) -> list[LateDefaultRow]:
     """Return the time zone for a course's default late policy.
 
@@ -210,7 +210,7 @@ class ReadCountRow(Row):
     read: int
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.STUDENT, arguments=Scope.COURSE))
 def list_gradebook_students(
     db: Database, course: int, person: int, student: int = 0, former: bool = False
 ) -> list[GradebookStudentRow]:
@@ -236,7 +236,7 @@ def _is_own_submission(viewer: Viewer, row: SubmissionTimeRow) -> bool:
     return any(viewer.exists(rows, row.submission) for rows in own)
 
 
-@query(remote=Remote(where=_is_own_submission))
+@query(remote=Remote(rows=Scope.NONE, where=_is_own_submission))
 def list_submission_times(db: Database, submissions: Numbers) -> list[SubmissionTimeRow]:
     """Return the times that decide the late penalties of these submissions or discussion posts.
 
@@ -250,7 +250,7 @@ def list_submission_times(db: Database, submissions: Numbers) -> list[Submission
     return fetch_rows(SubmissionTimeRow, db.execute(sql))
 
 
-@query(remote=Remote("students"))
+@query(remote=Remote("students", rows=Scope.STUDENT, arguments=Scope.COURSE))
 def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadCountRow]:
     """Return a row for each of the students who has read any of the course's current materials."""
     sql = f"""
@@ -261,7 +261,11 @@ def list_read_counts(db: Database, course: int, students: Numbers) -> list[ReadC
     return fetch_rows(ReadCountRow, db.execute(sql, (course,)))
 
 
-@query(remote=Remote("students", where=lambda _viewer, row: row.is_released))
+@query(
+    remote=Remote(
+        "students", rows=Scope.OWN_WORK, arguments=Scope.COURSE, where=lambda _viewer, row: row.is_released
+    )
+)
 def list_manual_grades(db: Database, course: int, students: Numbers) -> list[RecordRow]:
     """Return every kept version of these students' manual grades and overrides, oldest first."""
     sql = f"""

@@ -9,7 +9,7 @@ from lms_desktop.school.deadlines import DaySpan
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import CommandContext, RuleResult, register_tables, require, rule
 from lms_desktop.school.schema import Command, Database, Number, Trait, length_range, single_line
 
@@ -88,7 +88,7 @@ def is_term(db: Database, number: int) -> bool:
     return db.execute("SELECT 1 FROM school_terms WHERE id = ?", (number,)).fetchone() is not None
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE))
 def list_terms(db: Database) -> list[SchoolTerm]:
     """Return the terms of all school years by first day, including deleted ones."""
     return fetch_rows(SchoolTerm, db.execute("SELECT * FROM school_terms ORDER BY first, id"))

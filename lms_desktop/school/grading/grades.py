@@ -28,7 +28,7 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.revisions import is_conflicting_edit
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -444,7 +444,7 @@ def list_grade_history(db: Database, assignment: int, student: int) -> list[Grad
     return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK, arguments=Scope.ASSIGNMENT))
 def list_released_grade_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
     """Return a student's released grades for an assignment, newest first."""
     where = (
@@ -517,13 +517,13 @@ def list_grade_conflicts(db: Database, person: int, assignment: int = 0) -> list
     return fetch_rows(GradeConflictRow, db.execute(sql, (assignment, person)))
 
 
-@query(remote=Remote(where=lambda _viewer, row: row.released is not None))
+@query(remote=Remote(rows=Scope.OWN_WORK, where=lambda _viewer, row: row.released is not None))
 def list_grades_by_id(db: Database, grades: Numbers) -> list[GradeRow]:
     """Return the grades with these IDs."""
     return fetch_rows(GradeRow, db.execute(f"{_GRADES} WHERE g.grade IN {id_list_sql(grades)}"))
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_grades(db: Database, student: int) -> list[GradeRow]:
     """Return a student's current released grades in all courses, newest first."""
     where = (
@@ -541,7 +541,7 @@ def _is_returned(viewer: Viewer, row: GradeFileRow) -> bool:
     return get_current_records(viewer.db, row.assignment, viewer.student).released is not None
 
 
-@query(remote=Remote(where=_is_returned))
+@query(remote=Remote(rows=Scope.OWN_WORK, where=_is_returned))
 def get_grade_file(db: Database, number: int) -> list[GradeFileRow]:
     """Return a feedback file by ID, or no rows."""
     return fetch_rows(

@@ -15,7 +15,7 @@ from lms_desktop.school.courses.courses import teaches_student_sql
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, RecordSave, Writers
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -173,7 +173,7 @@ class RegradeNoticeRow(Row):
     timestamp: int
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE, arguments=Scope.ASSIGNMENT))
 def get_regrade_window(db: Database, assignment: int) -> list[RegradeWindowRow]:
     """Return when regrade requests are accepted, or no rows if they are not allowed."""
     sql = "SELECT until, days FROM school_regrade_windows WHERE assignment = ?"
@@ -205,7 +205,7 @@ def list_open_regrade_requests(db: Database, grader: int) -> list[RegradeNoticeR
     return _select_notices(db, "school_staff", where, RegradeRequest.TYPE, grader, RegradeReply.TYPE)
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_regrade_replies(db: Database, student: int, since: int) -> list[RegradeNoticeRow]:
     """Return the replies that a student has received since a time (Unix ms)."""
     where = "f.student = ? AND d.student = f.student AND i.timestamp >= ?"

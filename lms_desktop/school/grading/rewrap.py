@@ -15,7 +15,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import InvitationState, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.records import RECORD_TYPES, Readers
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -319,7 +319,7 @@ WHERE s.course = ? AND s."group" = 0 ORDER BY p.name, p.person
 """
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.COURSE))
 def list_pending_rewraps(db: Database, student: int) -> list[PendingRewrapRow]:
     """Return the courses in which staff have yet to rewrap a student's items for their current key."""
     return [

@@ -16,7 +16,7 @@ from lms_desktop.school.home_access.settings import get_access_settings
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, SigningKeyRow, end_grants, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -208,7 +208,7 @@ def list_devices(db: Database, person: int, now: int) -> list[DeviceRow]:
     return fetch_rows(DeviceRow, db.execute(sql, (person, now)))
 
 
-@query(remote=Remote("person"))
+@query(remote=Remote("person", rows=Scope.NONE))
 def get_device_pins(db: Database, person: int, public: bytes) -> list[PinsRow]:
     """Return the signed list of staff keys that one of a person's devices trusts, or no rows."""
     sql = "SELECT pins FROM school_devices WHERE person = ? AND public = ? AND expires > 0"

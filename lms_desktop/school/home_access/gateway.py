@@ -6,10 +6,13 @@ Policies are applied here, in the node, so that permissions and rows come from o
 from types import GenericAlias
 from typing import Annotated, Any, Final
 
+from msgspec.structs import replace
+
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.courses.assignments import is_on_paper
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.home_access.devices import DeviceKind
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.paper.scripts import Script
@@ -19,7 +22,7 @@ from lms_desktop.school.remote import MAX_LIST_ITEMS, Viewer
 from lms_desktop.school.report_cards.cards import ReportCard
 from lms_desktop.school.schema import Database, Hash, Number, length_range
 from lms_desktop.trust.item_encryption import permit_commitment
-from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, decode, encode
+from lms_desktop.wire import MAX_ARRAY_ITEMS, Count, Record, decode, encode
 
 EXAM_MARGIN_MS: Final = 4 * 60 * MINUTE
 """How long after an exam's time limit a student's home access stays blocked, if nobody ends the exam."""
@@ -92,10 +95,15 @@ def run_remote_query(
     spec = QUERIES[name]
     viewer = _viewer(db, student, permits)
     assert spec.remote is not None
-    if spec.remote.scoped and not viewer.sees(arguments.get("course"), arguments.get("assignment")):
+    if not spec.remote.covers(viewer, arguments):
         return []
     rows = (spec.remote.redact(viewer, row) for row in spec.run(db, **arguments))
-    return [RemoteRow(encode(row)) for row in rows if row is not None]
+    return [RemoteRow(encode(_without_staff_key(row))) for row in rows if row is not None]
+
+
+def _without_staff_key(row: Record) -> Record:
+    """Blank the copy of an item's key that is wrapped for staff, which no policy lets leave the school."""
+    return replace(row, staff_wrapped_key=b"") if isinstance(row, EncryptedRow) else row
 
 
 class BlobUseRow(Row):

@@ -20,7 +20,7 @@ from lms_desktop.school.machines.machines import (
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, register_person_keys, require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -491,7 +491,7 @@ class EpochRow(Row):
     machine: int
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE))
 def get_school(db: Database) -> list[SchoolRow]:
     """Return one row with the school's identity and settings."""
     return fetch_rows(
@@ -508,7 +508,7 @@ def list_clock_corrections(db: Database) -> list[ClockCorrectionRow]:
     )
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE))
 def list_epochs(db: Database) -> list[EpochRow]:
     """Return the school's epochs, oldest first."""
     return fetch_rows(

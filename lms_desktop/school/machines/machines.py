@@ -15,7 +15,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import require_administrator
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -596,7 +596,7 @@ def list_replaced_machines(db: Database) -> list[MachineIdentityRow]:
     return fetch_rows(MachineIdentityRow, db.execute(sql))
 
 
-@query(remote=Remote(blank=_UNADDRESSED))
+@query(remote=Remote(rows=Scope.NONE, blank=_UNADDRESSED))
 def list_machines(db: Database) -> list[MachineRow]:
     """Return all machines but former guests. Removed ones are included, to verify their receipts."""
     return fetch_rows(
@@ -608,7 +608,7 @@ def list_machines(db: Database) -> list[MachineRow]:
     )
 
 
-@query(remote=Remote(blank={"name": "-"}))
+@query(remote=Remote(rows=Scope.NONE, blank={"name": "-"}))
 def list_machine_identities(db: Database, former_guests: Numbers) -> list[MachineIdentityRow]:
     """Return the machines of `list_machines`, and any former guests among the given IDs."""
     sql = f"""

@@ -36,7 +36,7 @@ from lms_desktop.school.encrypted_items import (
 )
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote, Viewer
+from lms_desktop.school.remote import Remote, Scope, Viewer
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -685,11 +685,6 @@ def _sees_reply(viewer: Viewer, row: ReplyRow) -> bool:
     return _is_own_thread(viewer, row) or viewer.sees(*viewer.db.execute(sql, (row.item,)).fetchone())
 
 
-_OWN_THREADS = Remote(scoped=False, where=_is_own_thread)
-"""The policy that lets students read their own threads from home.
-
-As at school, they keep access when an assignment is archived or they leave the course.
-"""
 _UNREAD_OPENING = "(q.author <> q.student AND q.seen IS NULL)"
 _THREADS = f"""
 SELECT q.*, {ITEM_COLUMNS}, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,
@@ -734,7 +729,8 @@ def list_threads(db: Database, course: int, person: int) -> list[ThreadRow]:
     )
 
 
-@query(remote=Remote("student", scoped=False))
+# As at school, students keep their threads when an assignment is archived or they leave the course.
+@query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
 def list_student_threads(db: Database, student: int) -> list[ThreadRow]:
     """Return up to `MAX_THREADS` of a student's threads in all courses, most recently active first."""
     return _select_threads(db, "q.student = ?", _RECENT_FIRST, student)
@@ -755,13 +751,13 @@ def _select_threads(db: Database, where: str, order: str, *arguments: int) -> li
     )
 
 
-@query(remote=_OWN_THREADS)
+@query(remote=Remote(rows=Scope.STUDENT | Scope.ANY_COURSE, where=_is_own_thread))
 def get_thread(db: Database, number: int) -> list[ThreadRow]:
     """Return a thread by ID, or no rows."""
     return fetch_rows(ThreadRow, db.execute(f"{_THREADS} WHERE q.question = ?", (number,)))
 
 
-@query(remote=_OWN_THREADS)
+@query(remote=Remote(rows=Scope.ANY_COURSE, where=_is_own_thread))
 def list_posts(db: Database, question: int) -> list[PostRow]:
     """Return the posts that follow a thread's opening question, oldest first."""
     return fetch_rows(
@@ -789,7 +785,7 @@ _SEEN = (
 )
 
 
-@query(remote=Remote("person", scoped=False, where=_sees_answer))
+@query(remote=Remote("person", rows=Scope.ANY_COURSE, arguments=Scope.ANY_COURSE, where=_sees_answer))
 def list_class_answers(db: Database, course: int, person: int) -> list[ClassAnswerRow]:
     """Return a course's class answers with `person`'s read status, newest first."""
     cursor = db.execute(
@@ -828,7 +824,7 @@ def list_unanswered_counts(db: Database, person: int) -> list[UnansweredRow]:
     )
 
 
-@query(remote=Remote("student", scoped=False, where=_sees_reply))
+@query(remote=Remote("student", rows=Scope.ANY_COURSE, where=_sees_reply))
 def list_unread_replies(db: Database, student: int) -> list[ReplyRow]:
     """Return a student's unread messages from staff and class answers, newest first."""
     cursor = db.execute(

@@ -2,7 +2,7 @@
 
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.schema import Database
 
 
@@ -22,7 +22,7 @@ class UnreadScriptRow(Row):
     is_corrected: bool
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.COURSE | Scope.ASSIGNMENT))
 def list_unread_scripts(db: Database, student: int) -> list[UnreadScriptRow]:
     """Return the graded paper tests whose newest released version the student has not opened.
 

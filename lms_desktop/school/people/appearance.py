@@ -7,7 +7,7 @@ from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people.erasures import ErasureStamp, require_written_after_erasure
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import CommandContext, RuleResult, execute_for_entries, register_tables, rule
 from lms_desktop.school.schema import Command, Database, Erasable, Trait
 
@@ -61,7 +61,7 @@ def _apply_appearance_set(db: Database, command: AppearanceSet, ctx: CommandCont
     return RuleResult((), Changes.PEOPLE, student=ctx.author)
 
 
-@query(remote=Remote("person"))
+@query(remote=Remote("person", rows=Scope.NONE))
 def get_appearance(db: Database, person: int) -> list[AppearanceRow]:
     """Return one row, which has the defaults if the person has chosen nothing."""
     sql = "SELECT scheme, scale_percent FROM school_appearances WHERE person = ?"

@@ -15,7 +15,7 @@ from typing import Annotated
 
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables, require, select_int
 from lms_desktop.school.schema import Database
 from lms_desktop.wire import Count, Since
@@ -117,7 +117,7 @@ class ErasureStampRow(Row):
     stamp: int
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE))
 def get_erasure_stamp(db: Database) -> list[ErasureStampRow]:
     """Return one row with the log index of the newest erasure of any person, or 0.
 

@@ -8,7 +8,7 @@ from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.erasures import Departure, require_not_returned
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -593,7 +593,7 @@ def list_keys_by_username(db: Database, username: str) -> list[PersonKeysRow]:
     )
 
 
-@query(remote=Remote("number", blank={"wrapped": None, "invitation": None}))
+@query(remote=Remote("number", rows=Scope.NONE, blank={"wrapped": None, "invitation": None}))
 def get_person_keys(db: Database, number: int) -> list[PersonKeysRow]:
     """Return a person's public and wrapped keys by ID, or no rows."""
     return fetch_rows(PersonKeysRow, db.execute(_KEYS + "WHERE p.person = ?", (number,)))
@@ -622,7 +622,7 @@ def active_signing_key(db: Database, number: int, role: Role | None = None) -> b
     return row[0] if row else None
 
 
-@query(remote=Remote("principal"))
+@query(remote=Remote("principal", rows=Scope.NONE))
 def list_signing_keys(db: Database, principal: int) -> list[SigningKeyRow]:
     """Return every public signing key that a principal has had, for verifying old receipts."""
     return fetch_rows(

@@ -39,7 +39,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.quizzes.quiz_records import AttemptCheckpoint, PracticeKey, QuizAnswerKey
 from lms_desktop.school.records import RecordAddress, unlink_blobs
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -661,6 +661,8 @@ UNION SELECT student FROM school_attempt_grants g WHERE assignment = :quiz AND n
 
 @query(
     remote=Remote(
+        rows=Scope.COURSE | Scope.ASSIGNMENT,
+        arguments=Scope.ASSIGNMENT,
         where=lambda viewer, row: is_on_paper(viewer.db, row.assignment),
         blank={"manifest": b"", "key": None, "sitting": (), "grants": (), "retaking": ()},
     )

@@ -18,7 +18,7 @@ from lms_desktop.school.records import (
     RecordRow,
     RecordSave,
 )
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.report_cards.term_reports import (
     MAX_TERMS_PER_COURSE,
     AttendanceCounts,
@@ -176,7 +176,8 @@ def list_seals(db: Database, student: int) -> list[RecordRow]:
     return _list_own_records(db, CardSeal.TYPE, student, EVERYONE)
 
 
-@query(remote=Remote("student", scoped=False))  # A student keeps the cards of former tutor groups.
+# A student keeps the cards of former tutor groups.
+@query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
 def list_released_cards(db: Database, student: int) -> list[RecordRow]:
     """Return a student's newest released report card for each term, in log order."""
     rows = _list_own_records(db, ReportCard.TYPE, student, student)
@@ -184,7 +185,7 @@ def list_released_cards(db: Database, student: int) -> list[RecordRow]:
     return [row for row in rows if newest[row.slot] is row]
 
 
-@query(remote=Remote("student", scoped=False))
+@query(remote=Remote("student", rows=Scope.STUDENT | Scope.ANY_COURSE))
 def list_unread_cards(db: Database, student: int) -> list[RecordRow]:
     """Return a student's current released report cards that they have not opened."""
     sql = "SELECT count(*) FROM school_seen_records WHERE item = ?"

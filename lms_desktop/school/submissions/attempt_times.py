@@ -2,7 +2,7 @@
 
 from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.schema import Database, Numbers
 from lms_desktop.school.submissions.submission_status import ADMITTED_SQL, SUBMITTED_SQL
 
@@ -27,7 +27,7 @@ class AttemptTimeRow(Row):
     granted_minutes: int
 
 
-@query(remote=Remote("students"))
+@query(remote=Remote("students", rows=Scope.OWN_WORK))
 def list_attempt_times(
     db: Database, assignments: Numbers, students: Numbers, late_only: bool
 ) -> list[AttemptTimeRow]:

@@ -21,7 +21,7 @@ from lms_desktop.school.machines.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people.people import Role, list_signing_keys, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     CommandContext,
     PrincipalKind,
@@ -476,7 +476,7 @@ class CollectorRow(Row):
     name: str
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.STUDENT | Scope.ASSIGNMENT))
 def get_collector(db: Database, submission: int) -> list[CollectorRow]:
     """Return who collected a submission, even if they have left. No rows if the student submitted it."""
     sql = """
@@ -535,7 +535,7 @@ def list_claims(db: Database, assignment: int) -> list[ClaimRow]:
     )
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.STUDENT, arguments=Scope.ASSIGNMENT))
 def list_student_claims(db: Database, assignment: int, student: int) -> list[ClaimRow]:
     """Return one student's lost-submission claims for an assignment, oldest first."""
     return fetch_rows(

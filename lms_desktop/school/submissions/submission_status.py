@@ -28,7 +28,7 @@ from lms_desktop.school.courses.overrides import (
 from lms_desktop.school.paper.scripts import Script
 from lms_desktop.school.people.people import NAME_ORDER_SQL
 from lms_desktop.school.queries import IdFilter, Row, fetch_rows, id_filter_sql, id_list_sql, query
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import register_tables
 from lms_desktop.school.schema import Database, Numbers
 from lms_desktop.wire import Since
@@ -456,7 +456,7 @@ def _deadline_fields(row: dict[str, Any]) -> dict[str, Any]:
     return {"due": deadline.due, "reason": deadline.reason, "absences": absences, "timing": timing}
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_statuses(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -468,7 +468,7 @@ def list_student_statuses(
     return _select_statuses(db, accommodations, _FOR_STUDENTS, where, student)
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK, arguments=Scope.ASSIGNMENT))
 def get_student_status(
     db: Database, assignment: int, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -497,7 +497,7 @@ def list_assignment_statuses(
     return _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person)
 
 
-@query(remote=Remote("students", allows=lambda arguments: arguments["released_only"]))
+@query(remote=Remote("students", rows=Scope.OWN_WORK, allows=lambda arguments: arguments["released_only"]))
 def list_gradebook_statuses(
     db: Database, students: Numbers, assignments: Numbers, accommodations: Accommodations, released_only: bool
 ) -> list[SubmissionStatusRow]:
@@ -512,7 +512,7 @@ _TAUGHT = f"""
 """
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_outstanding_assignments(
     db: Database, student: int, now: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -523,7 +523,7 @@ def list_outstanding_assignments(
     return sorted(statuses, key=lambda status: status.due)
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_graded_assignments(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
@@ -666,7 +666,7 @@ GROUP BY e.course, e.student ORDER BY {{order}}
 """
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.STUDENT | Scope.COURSE))
 def list_student_progress(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[ProgressRow]:

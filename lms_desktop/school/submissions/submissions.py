@@ -36,7 +36,7 @@ from lms_desktop.school.people.erasures import require_written_after_erasure
 from lms_desktop.school.people.people import InvitationAccept
 from lms_desktop.school.queries import IdFilter, fetch_rows, id_filter_sql, id_list_sql, query
 from lms_desktop.school.quizzes.quizzes import close_attempt, is_quiz, require_attempt
-from lms_desktop.school.remote import Remote
+from lms_desktop.school.remote import Remote, Scope
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -666,7 +666,7 @@ def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK, arguments=Scope.ASSIGNMENT))
 def list_submission_versions(
     db: Database, assignment: int, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionRow]:
@@ -684,13 +684,13 @@ def list_assignment_submissions(
     return _select_submissions(db, accommodations, where, assignment)
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.OWN_WORK))
 def list_submissions_by_id(db: Database, submissions: Numbers) -> list[SubmissionRow]:
     """Return the versions with these IDs, without regard to extensions."""
     return _select_submissions(db, (), f"s.submission IN {id_list_sql(submissions)}")
 
 
-@query(remote=Remote("student"))
+@query(remote=Remote("student", rows=Scope.OWN_WORK))
 def list_student_submissions(
     db: Database, student: int, accommodations: Accommodations = ()
 ) -> list[SubmissionRow]:

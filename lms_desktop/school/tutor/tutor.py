@@ -26,7 +26,7 @@ from lms_desktop.school.encrypted_items import (
 from lms_desktop.school.machines.machines import require_known_machine
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
-from lms_desktop.school.remote import Remote, Viewer, is_author
+from lms_desktop.school.remote import Remote, Scope, Viewer, is_author
 from lms_desktop.school.revisions import is_conflicting_edit
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -397,7 +397,7 @@ def list_stored_tutor_settings(db: Database, course: int) -> list[TutorSettingRo
 _STRICTEST_FIRST = (TutorMode.OFF, TutorMode.HINTS, TutorMode.ON)
 
 
-@query(remote=Remote())
+@query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE | Scope.ASSIGNMENT))
 def get_tutor_policy(db: Database, course: int, assignment: int, now: int) -> list[TutorPolicyRow]:
     """Return one row with the tutor policy at `now` (Unix ms) for an assignment, or the course if 0.
 
@@ -504,7 +504,7 @@ def list_course_exchanges(db: Database, course: int, person: int, before: int) -
     return _select_newest_exchanges(db, where, course, person, before or limits.MAX_NUMBER)
 
 
-@query(remote=Remote("author"))
+@query(remote=Remote("author", rows=Scope.COURSE | Scope.ASSIGNMENT, arguments=Scope.COURSE))
 def list_author_exchanges(db: Database, author: int, course: int, before: int) -> list[ExchangeRow]:
     """Return a page of one person's tutor exchanges in a course, newest first.
 
@@ -514,7 +514,7 @@ def list_author_exchanges(db: Database, author: int, course: int, before: int) -
     return _select_newest_exchanges(db, where, author, course, before or limits.MAX_NUMBER)
 
 
-@query(remote=Remote(where=is_author))
+@query(remote=Remote(rows=Scope.COURSE | Scope.ASSIGNMENT, where=is_author))
 def list_conversation_exchanges(db: Database, conversation: bytes) -> list[ExchangeRow]:
     """Return the last `MAX_EXCHANGES_PER_QUERY` exchanges of a conversation, oldest first."""
     return _select_newest_exchanges(db, "e.conversation = ?", conversation)[::-1]
@@ -524,7 +524,7 @@ def _is_assigned(viewer: Viewer, row: DocumentRow) -> bool:
     return row.kind is not DocumentKind.ASSIGNMENT or row.document in viewer.assignments
 
 
-@query(remote=Remote(where=_is_assigned))
+@query(remote=Remote(rows=Scope.NONE, arguments=Scope.COURSE, where=_is_assigned))
 def list_course_documents(db: Database, course: int) -> list[DocumentRow]:
     """Return a course's current assignments, and materials and headings with content, oldest first."""
     cursor = db.execute(
