@@ -45,10 +45,6 @@ class BatchResult:
     rejected: tuple[tuple[str, str], ...]
     pending_count: int
 
-    @property
-    def accepted_count(self) -> int:
-        return len(self.sent) - len(self.rejected) - self.pending_count
-
     def raise_if_rejected(self) -> None:
         """Raise `CommandRejectedError` for the first command that was rejected."""
         for result in self.sent:

@@ -103,11 +103,6 @@ class LocalAutosaveStore:
         self._timer: asyncio.TimerHandle | None = None
         self._flushing: asyncio.Task[None] | None = None
 
-    @property
-    def is_flushed(self) -> bool:
-        """Whether everything that was passed to `save_soon` is on disk."""
-        return not self._pending
-
     def save_soon(self, name: str, autosave: Record | None) -> None:
         """Write the content, or delete it if it is None, after `SAVE_DELAY_S`. Call it on each keystroke."""
         self._pending[name] = autosave

@@ -17,12 +17,10 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.encoder_download import EncoderDownload
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school import deadlines
 from lms_desktop.trust.keyring import PreparedPassphrase
@@ -224,13 +222,6 @@ class DemoSchool:
 
     def _record_person(self, person: NewPerson, passphrase: str) -> None:
         self.people.append(DemoPerson(person.name, person.username, person.role, passphrase))
-
-
-async def submit_file(session: Session, assignment: int, path: Path) -> None:
-    """Submit a file as a student and wait until it is accepted."""
-    checked = await submit.prepare_submission(session, assignment=assignment, paths=[path])
-    item = await submit.submit_files(session, assignment=assignment, prepared=checked)
-    await submit.wait_for_submission(session, item=item, until=ItemState.ACCEPTED)
 
 
 async def wait_for_voters(nodes: tuple[DemoNode, ...], *, timeout_s: float = DEMO_TIMEOUT_S) -> None:

@@ -17,7 +17,6 @@ import psutil
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course
-from lms_desktop.client.home_access.devices import grant_device
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
@@ -31,6 +30,7 @@ from lms_desktop.school.submissions.submissions import list_submission_versions
 from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom, new_assignment, read_single_file, temporary_classroom
 from tests.gateway.support import GatewayProcess, Home, connect_home, sample_site, write_work
+from tests.support.devices import grant_device
 from tests.support.fast_kdf import derive_quickly, use_kdf
 
 SIZE = 3_000_000

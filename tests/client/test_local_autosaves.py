@@ -151,7 +151,8 @@ def test_failed_autosave_is_reported_and_retried(tmp_path: Path) -> None:
         drafts = LocalAutosaveStore(folder, SECRET, errors.append)
         drafts.save_soon("a", SavedText("typed"))
         await drafts.flush()
-        assert (len(errors), drafts.is_flushed) == (1, False)
+        assert len(errors) == 1
+        assert await drafts.load("a", SavedText) == SavedText("typed")
         folder.unlink()
         await drafts.flush()
         assert await LocalAutosaveStore(folder, SECRET).load("a", SavedText) == SavedText("typed")

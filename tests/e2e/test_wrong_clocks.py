@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import signin
-from lms_desktop.client.courses import course
 from lms_desktop.client.latest_values import read_values
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.quizzes.attempt import AttemptState, resume_attempt, start_attempt
@@ -32,6 +31,7 @@ from tests.e2e.test_saved_work import (
 )
 from tests.e2e.workspaces.test_workspaces import contents, save
 from tests.node.launcher import node_command, set_clock
+from tests.support.course_items import archive_assignment
 from tests.support.exams import open_exam
 from tests.support.templates import Templates
 from tests.support.timeouts import WAIT_S
@@ -140,7 +140,7 @@ def test_earlier_version_does_not_hide_one_queued_on_a_slow_clock(
         await power_cycle(room, clock, -TWELVE_YEARS)
         prepared = await submit.prepare_submission(student, assignment=room.assignment, paths=[essay])
         upload = await submit._record_upload(student, room.assignment, prepared, "")
-        await course.archive_assignment(room.instructor, assignment=room.assignment)
+        await archive_assignment(room.instructor, assignment=room.assignment)
         item = await submit._encrypt_and_queue(student, upload, None)
         assert not await submit._is_superseded(student, room.assignment, item)
 

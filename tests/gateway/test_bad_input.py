@@ -10,7 +10,7 @@ from msgspec import Raw
 from msgspec.structs import replace
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.home_access.devices import grant_device, revoke_device
+from lms_desktop.client.home_access.devices import revoke_device
 from lms_desktop.client.home_access.gateway_client import GatewayClient, answer_challenge, open_connection
 from lms_desktop.client.home_access.pairing import claim_pairing, offer_pairing
 from lms_desktop.client.home_access.settings import save_access_settings
@@ -42,6 +42,8 @@ from tests.gateway.support import (
     sample_site,
     write_work,
 )
+from tests.support.course_items import add_material
+from tests.support.devices import grant_device
 from tests.support.exams import open_exam
 from tests.support.polling import eventually
 
@@ -176,7 +178,7 @@ def test_events_and_long_results_reach_only_their_student(classroom: Classroom, 
 
             page = Material("Long", text="é" * 30_000)
             for _copy in range(40):
-                await course.add_material(classroom.instructor, course=classroom.course, content=page)
+                await add_material(classroom.instructor, course=classroom.course, content=page)
             arguments = classroom.course, phone.person.number
             first = await phone.link.call(local.RunQuery("list_materials", Raw(encode(arguments))))
             assert first.cursor is not None
@@ -215,7 +217,7 @@ def test_reads_the_tutor_and_uploads_survive_restarts_without_a_quorum(
 
     async def scenario(gateway: GatewayProcess) -> None:
         notes = Material("Ice", text="Glaciers are made of snow that has been pressed into ice.")
-        await course.add_material(lab.instructor, course=lab.course, content=notes)
+        await add_material(lab.instructor, course=lab.course, content=notes)
         async with connect_home(lab.admin, gateway.url, tmp_path) as home:
             await home.pair(lab.students[0], device := DeviceKey.generate())
             for each in lab.school.nodes:
@@ -291,12 +293,12 @@ def test_a_students_messages_share_a_memory_limit(classroom: Classroom) -> None:
         listing = encode_call(2, local.RunQuery("list_materials", arguments))
         async with open_home(classroom, GatewayLimits(buffered_bytes=50_000)) as home:
             phone = await home.pair(student, device := DeviceKey.generate())
-            await course.add_material(classroom.instructor, course=classroom.course, content=page)
+            await add_material(classroom.instructor, course=classroom.course, content=page)
             socket = await sign_in(home, device)
             for _call in range(3):
                 await socket.send(listing)
                 assert len(await socket.receive()) > 30_000
-            await course.add_material(classroom.instructor, course=classroom.course, content=page)
+            await add_material(classroom.instructor, course=classroom.course, content=page)
             for message in (listing, encode_call(2, local.PutChunk(bytes(32), bytes(60_000)))):
                 socket = await sign_in(home, device)
                 await socket.send(message)

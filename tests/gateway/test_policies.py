@@ -88,6 +88,7 @@ from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.wire import decode, encode
 from tests.e2e.lab import Classroom, read_single_file, submit_file
 from tests.gateway.support import open_home, refusal_of, write_work
+from tests.support.course_items import add_material, archive_assignment, archive_material
 from tests.support.discussions import add_topic, topic_content
 from tests.support.exams import open_exam
 from tests.support.images import png
@@ -138,7 +139,7 @@ def test_a_student_sees_at_home_what_they_see_at_school(classroom: Classroom, tm
         notes, work, marked = (write_work(tmp_path, name) for name in ("notes", "work", "marked"))
         image = await images.store_image(staff, classroom.course, png())
         content = Material("Notes", text=f"![A reef]({image})")
-        material = await course.add_material(staff, course=classroom.course, content=content, paths=[notes])
+        material = await add_material(staff, course=classroom.course, content=content, paths=[notes])
         await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", "Friday"))
         async with open_home(classroom) as home:
             phone = await home.pair(student)
@@ -254,16 +255,16 @@ async def plant_secrets(room: Classroom, folder: Path) -> tuple[list[int], list[
     await course.enrol(staff, course=other, students=(classmate.person.number,))
     selected, archived = [await add_secret_work(room, write_work(folder, name)) for name in "ab"]
     await assign_to(staff, assignment=selected, students=[classmate.person.number])
-    await course.archive_assignment(staff, assignment=archived)
+    await archive_assignment(staff, assignment=archived)
     ids = [other, selected, archived, await add_secret_work(room, write_work(folder, "c"), course_id=other)]
     file_sets = [(await course.get_assignment(staff, number)).content.files for number in ids[1:]]
     for number in (other, room.course):
         paths = [write_work(folder, str(number))]
-        material = await course.add_material(staff, course=number, content=Material(SECRET), paths=paths)
+        material = await add_material(staff, course=number, content=Material(SECRET), paths=paths)
         notice = await announcements.publish(staff, course=number, content=Announcement(SECRET, SECRET))
         file_sets.append((await course.get_material(staff, material.record_id)).content.files)
         ids += material.record_id, notice.record_id
-    await course.archive_material(staff, material=material.record_id)
+    await archive_material(staff, material=material.record_id)
     await announcements.withdraw(staff, announcement=notice.record_id)
     section = await add_section(staff, course=other, title=SECRET)
     draft = await drafts.save_draft(staff, course=room.course, content=Material(SECRET, text=SECRET))
@@ -536,15 +537,13 @@ def test_arguments_cannot_multiply_the_cost_of_a_query(classroom: Classroom, tmp
 def test_knowing_a_files_hashes_does_not_make_it_readable(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         path, staff = write_work(tmp_path, "solutions"), classroom.instructor
-        sent = await course.add_material(
-            staff, course=classroom.course, content=Material(SECRET), paths=[path]
-        )
+        sent = await add_material(staff, course=classroom.course, content=Material(SECRET), paths=[path])
         async with open_home(classroom) as home:
             phone = await home.pair(classroom.students[0])
             files = (await course.get_material(phone, sent.record_id)).content.files
             assert files is not None
             manifest = await get_manifest(phone.link, files.manifest)
-            await course.archive_material(staff, material=sent.record_id)
+            await archive_material(staff, material=sent.record_id)
             (chunk,) = manifest.hashes
             assert await refusal_of(phone.link.call(local.FetchChunk(chunk))) == Refusal.NOT_ALLOWED
 
@@ -601,9 +600,7 @@ def test_the_tutor_reveals_neither_a_classmates_questions_nor_their_work(classro
     async def scenario() -> None:
         student, classmate = classroom.students
         staff, number = classroom.instructor, classroom.course
-        await course.add_material(
-            staff, course=number, content=Material("Ice", text="Glaciers are made of ice.")
-        )
+        await add_material(staff, course=number, content=Material("Ice", text="Glaciers are made of ice."))
         assignment = await add_secret_work(classroom)
         await assign_to(staff, assignment=assignment, students=[classmate.person.number])
         conversation = tutor.new_conversation_id()

@@ -7,7 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
-from lms_desktop.client.home_access.devices import grant_device, load_devices, load_last_use
+from lms_desktop.client.home_access.devices import load_devices, load_last_use
 from lms_desktop.gateway.byte_budget import ByteBudget
 from lms_desktop.gateway.limits import DAY_S, GatewayLimits, Rate
 from lms_desktop.gateway.security_log import MAX_NETWORKS, WINDOW_S, SecurityEvent, SecurityLog, log
@@ -20,6 +20,7 @@ from lms_desktop.trust.devices import DeviceKey
 from tests.e2e.lab import Classroom
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import Home, connect_home, open_home, refusal_of, sample_site
+from tests.support.devices import grant_device
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 

@@ -31,10 +31,11 @@ from PySide6.QtWidgets import QPushButton, QRadioButton
 
 from lms_desktop.demo.content import programming
 from lms_desktop.demo.launcher.window import DemoLauncherWindow
-from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
+from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.resources import resource
 from tests.e2e.gui.driver import GuiDriver, missing_tools, raise_window, run_in_qt_loop, x_server, xdotool
 from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
+from tests.e2e.lab import submit_file
 from tests.support.polling import eventually
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.support.small_school.quizzes import seed_quizzes

@@ -16,16 +16,13 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialRow
-from lms_desktop.views.courses.material_dialogs import (
-    EditFilesDialog,
-    LinkDialog,
-    MaterialFilesDialog,
-)
+from lms_desktop.views.courses.material_dialogs import EditFilesDialog, LinkDialog, MaterialFilesDialog
 from lms_desktop.views.import_export.dialogs import CourseImportDialog
 from lms_desktop.views.plan.section_dialog import SectionDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.support.course_exports import canvas_course, pack
+from tests.support.course_items import add_material
 from tests.views.camera import Camera
 from tests.views.school import open_window, sign_in
 
@@ -115,7 +112,7 @@ async def _ensure_course(session: Session, folder: Path) -> int:
 
     async def add(title: str, *paths: Path, text: str = "", link: str = "") -> None:
         content = Material(title, text=text, link=link)
-        await courses_api.add_material(session, course=course, content=content, paths=paths)
+        await add_material(session, course=course, content=content, paths=paths)
 
     await add("Rules of the lab", resource("courses", "searching.pdf"))
     await api.add_section(session, course=course, title="Week 1: A cat that moves")

@@ -3,16 +3,18 @@
 from functools import partial
 from typing import Any
 
-from lms_desktop.client.courses.course import archive_assignment, get_assignment
+from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.demo.content.programming import SAMPLE_SUITE
-from lms_desktop.demo.school import DemoSchool, submit_file
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.programming.autograde_dialog import AutogradeDialog
 from lms_desktop.views.programming.results import RunTestsDialog
 from lms_desktop.views.programming.run_dialog import RunDialog
 from lms_desktop.views.programming.suite_editor import SuiteDialog
 from lms_desktop.views.shell.window import AppWindow
+from tests.e2e.lab import submit_file
+from tests.support.course_items import archive_assignment
 from tests.support.small_school.programming import SUBMISSIONS, seed_programming
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session

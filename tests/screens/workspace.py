@@ -2,13 +2,14 @@
 
 from PySide6.QtWidgets import QPushButton
 
-from lms_desktop.client.courses.course import archive_assignment
 from lms_desktop.client.workspaces.presence import PresenceReporter
 from lms_desktop.demo.content.programming import TITLE
-from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
+from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.submissions.workspace_dialogs import WorkspaceFilesDialog, WorkspaceHistoryDialog
+from tests.e2e.lab import submit_file
+from tests.support.course_items import archive_assignment
 from tests.support.small_school.programming import seed_programming, start_workspace
 from tests.views.camera import Camera
 from tests.views.school import current_page, open_session, open_window, sign_in

@@ -29,6 +29,7 @@ from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course, CourseUnenrol
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
+from tests.support.course_items import add_material
 from tests.support.images import png
 from tests.support.templates import Template
 
@@ -77,7 +78,7 @@ async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
         content=Announcement("Trip", f"Tuesday ![]({image})"),
     )
     await staff.send(CourseUnenrol(classroom.course, (classroom.students[1].person.number,)), label="")
-    await course.add_material(
+    await add_material(
         staff, course=classroom.course, content=Material("Notes"), paths=[file("notes.txt", NOTES)]
     )
 

@@ -25,6 +25,7 @@ from lms_desktop.protocol.local import CatchUp
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import Classroom, create_classroom, read_single_file, sign_in
 from tests.node.launcher import node_command
+from tests.support.course_items import add_material
 from tests.support.network import DOWN, Link, Network, TwoRoomNetwork
 from tests.support.polling import eventually
 
@@ -154,7 +155,7 @@ class TwoRoomSchool(DemoSchool):
 
     async def publish(self, path: Path) -> int:
         """Publish a file as a material, and return its ID once every running computer knows of it."""
-        sent = await course.add_material(
+        sent = await add_material(
             self.lab.instructor, course=self.lab.course, content=Material(path.stem), paths=[path]
         )
         running = [computer for computer in self.computers.values() if computer.is_alive]

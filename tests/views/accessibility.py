@@ -240,7 +240,7 @@ def find_elided_titles(root: QWidget) -> list[str]:
     elided = [
         (label.full_text, f"in {label.parentWidget().accessibleName()!r}")
         for label in root.findChildren(ElidedLabel)
-        if label.isVisible() and label.is_elided
+        if label.isVisible() and label.text() != label.full_text
     ]
     for table in root.findChildren(Table):
         columns = [column for column in range(len(table.rows.columns)) if table.isVisible()]

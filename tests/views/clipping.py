@@ -78,7 +78,7 @@ def _is_label_cut(label: QLabel) -> bool:
     if not label.text() or isinstance(label, TwoLineLabel):
         return False
     if isinstance(label, ElidedLabel):
-        return label.is_elided and not label.toolTip()
+        return label.text() != label.full_text and not label.toolTip()
     needed = label.minimumSizeHint()  # of a wrapping label: as wide as its longest word
     height = needed.height()
     if label.wordWrap():

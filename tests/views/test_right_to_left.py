@@ -14,7 +14,7 @@ from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.types.blanks import Blank, FillInBlanks
 from lms_desktop.assessment.types.short_answer import ShortAnswer
 from lms_desktop.assessment.types.single_choice import SingleChoice
-from lms_desktop.client.courses.course import add_material, edit_course
+from lms_desktop.client.courses.course import edit_course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.machines.setup import create_school
 from lms_desktop.documents.text_direction import layout_direction
@@ -37,6 +37,7 @@ from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Table
 from lms_desktop.views.widgets.theme import style_sheet, theme
 from tests.support.arabic import PAGE, TABLE, TITLE
+from tests.support.course_items import add_material
 from tests.support.quiz_items import answers
 from tests.views.actor import Actor
 from tests.views.test_accessibility import first_course

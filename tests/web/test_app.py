@@ -16,14 +16,13 @@ from lms_desktop.client.home_access.devices import load_devices, revoke_device
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.submissions.submit import open_own_submission
-from lms_desktop.demo.school import submit_file
 from lms_desktop.gateway.limits import DAY_S, GatewayLimits, Rate
 from lms_desktop.protocol.local import CatchUp, ItemState
 from lms_desktop.school.submissions.submissions import SubmissionWithdraw, list_submission_versions
 from lms_desktop.web.app import App
 from lms_desktop.web.uploads import ChosenFile, StoredUpload, UploadStatus
 from lms_desktop.wire import decode
-from tests.e2e.lab import Classroom
+from tests.e2e.lab import Classroom, submit_file
 from tests.gateway.support import GatewayProcess, Home, NativeSocket, connect_home, open_home
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S

@@ -14,7 +14,6 @@ from pathlib import Path
 import pytest
 from playwright.async_api import expect
 
-from lms_desktop.client.courses import course
 from lms_desktop.client.home_access.pairing import offer_pairing
 from lms_desktop.gateway import site as builder
 from lms_desktop.gateway.assets import ASSETS, read_asset
@@ -22,6 +21,7 @@ from lms_desktop.gateway.precompile import Precompiler, find_nodejs
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.lab import Classroom
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.course_items import add_material
 from tests.web.chromium import open_phone, wait_for_status
 
 ROOT = Path(__file__).parents[2]
@@ -88,7 +88,7 @@ def test_modules_that_are_imported_on_demand_work(
 
     async def run() -> None:
         content = Material("Notes", text=r"Half is $\frac{1}{2}$ &hearts; <https://école.example>")
-        sent = await course.add_material(
+        sent = await add_material(
             classroom.instructor,
             course=classroom.course,
             content=content,

@@ -8,6 +8,7 @@ from lms_desktop.client.messages import sending, threads
 from lms_desktop.web.elements import call
 from lms_desktop.web.screens import messages
 from tests.e2e.lab import Classroom
+from tests.support.course_items import archive_assignment
 from tests.support.polling import eventually
 from tests.web.test_app import Phone, with_phone
 from tests.web.test_screens import Tab, go_offline, lose_confirmation
@@ -21,7 +22,7 @@ def test_student_reads_a_message_and_keeps_their_reply_through_an_outage(classro
         await sending.message_students(
             staff, course=classroom.course, assignment=classroom.assignment, students=everyone, text="See me."
         )
-        await course.archive_assignment(staff, assignment=classroom.assignment)
+        await archive_assignment(staff, assignment=classroom.assignment)
         (own,) = await threads.list_threads_with(staff, student=everyone[0])
         (other,) = await threads.list_threads_with(staff, student=everyone[1])
         async with phone.tab() as app:

@@ -26,6 +26,7 @@ from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.laptop import Laptop, add_laptop
 from tests.gateway.caddy import run_caddy
 from tests.gateway.support import GatewayProcess, enable_gateway
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.web.chromium import open_phone
 
@@ -84,7 +85,7 @@ def test_homework_at_night_is_graded_on_an_offline_laptop(lab: Classroom, site: 
 
     async def run() -> None:
         laptop.node.stop()
-        await course.add_material(lab.instructor, course=lab.course, content=Material("Ice", text=FACT))
+        await add_material(lab.instructor, course=lab.course, content=Material("Ice", text=FACT))
         await enable_gateway(lab.admin, proxy.url)
         await student.link.call(CatchUp())
         async with open_phone(tmp_path / "profile") as phone:

@@ -30,6 +30,7 @@ from lms_desktop.web.screen_cache import ScreenCache, ScreenCopy, take_copy
 from lms_desktop.web.screens import shell
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, Classroom, new_assignment, submit_file
+from tests.support.course_items import add_material, archive_assignment
 from tests.support.discussions import add_topic
 from tests.support.exams import open_exam
 from tests.support.polling import eventually
@@ -142,9 +143,7 @@ def test_no_grade_feedback_or_message_is_stored(classroom: Classroom, tmp_path: 
     async def scenario(phone: Phone) -> None:
         graded = await plant_secrets(classroom, tmp_path)
         page = Material("Ice", text="It floats.")
-        material = (
-            await course.add_material(classroom.instructor, course=classroom.course, content=page)
-        ).record_id
+        material = (await add_material(classroom.instructor, course=classroom.course, content=page)).record_id
         shown = ""
         async with phone.tab() as app:
             tab = Tab(app)
@@ -187,7 +186,7 @@ def test_assignments_on_to_do_are_stored_unopened_and_with_absolute_dates(classr
             unseen = await phone.student.query(list_unseen_assignments, phone.student.person.number)
             assert essay in [row.assignment for row in unseen]
 
-            await course.archive_assignment(classroom.instructor, assignment=essay)
+            await archive_assignment(classroom.instructor, assignment=essay)
             with pytest.raises(InvalidInputError):
                 await tab.open(f"assignment/{essay}")
             assert f"assignment/{essay}" not in copies(phone.storage)

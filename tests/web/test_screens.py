@@ -33,6 +33,7 @@ from lms_desktop.web.uploads import ChosenFile
 from lms_desktop.wire import encode
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, sign_in, submit_file
+from tests.support.course_items import add_material, archive_assignment
 from tests.support.paper_quizzes import publish_test
 from tests.support.polling import eventually
 from tests.support.small_school.rubric import grade_sample
@@ -201,8 +202,8 @@ def test_announcements_pages_and_files_are_read(classroom: Classroom, tmp_path: 
     async def scenario(phone: Phone) -> None:
         staff, number = classroom.instructor, classroom.course
         await announcements.publish(staff, course=number, content=Announcement("Trip", "Bring **boots**."))
-        await course.add_material(staff, course=number, content=Material("Ice", text="It *floats*."))
-        await course.add_material(staff, course=number, content=Material("Map"), paths=[svg])
+        await add_material(staff, course=number, content=Material("Ice", text="It *floats*."))
+        await add_material(staff, course=number, content=Material("Map"), paths=[svg])
         async with phone.tab() as app:
             await (tab := Tab(app)).open("")
             assert "Bring boots." in await tab.follow("Trip")
@@ -369,7 +370,7 @@ def test_work_and_its_receipt_stay_within_reach_when_the_assignment_is_gone(lab:
         gateway, other, _third = lab.school.nodes
         work = lab.assignment
         arrival, _admin = await strand_work(phone)
-        await course.archive_assignment(await sign_in(lab.school, "omar", other), assignment=work)
+        await archive_assignment(await sign_in(lab.school, "omar", other), assignment=work)
         await gateway.restart()
         await eventually(lambda: list_rejected(lab.admin, phone.student.person.number))
         async with phone.tab() as app:
@@ -409,7 +410,7 @@ def test_buttons_summarise_and_practise_a_material_in_any_language(classroom: Cl
     async def scenario(phone: Phone) -> None:
         questions = "1. जड़ें मिट्टी से क्या सोखती हैं?\n2. पत्तियाँ भोजन कैसे बनाती हैं?"
         page = Material("पौधे", text=f"{HINDI_LESSON}\n\n{questions}")
-        await course.add_material(classroom.instructor, course=classroom.course, content=page)
+        await add_material(classroom.instructor, course=classroom.course, content=page)
         async with phone.tab() as app:
             tab = Tab(app)
             for route, expected in (("summary", "पानी सोखती हैं।"), ("practice", "Show the passage")):

@@ -9,7 +9,6 @@ import pytest
 from lms_desktop.cli import verify
 from lms_desktop.client.audit.erasure import erase
 from lms_desktop.client.audit.rejections import load_author_notices, load_staff_notices
-from lms_desktop.client.courses.course import archive_assignment
 from lms_desktop.client.courses.extensions import close_assignment
 from lms_desktop.client.machines.machines import remove_machine
 from lms_desktop.client.people import people
@@ -24,6 +23,7 @@ from lms_desktop.trust.receipts import ArrivalProof, ArrivalReceipt
 from lms_desktop.wire import encode
 from tests.e2e.lab import Classroom, sign_in
 from tests.gateway.support import GatewayProcess, connect_home, sample_site
+from tests.support.course_items import archive_assignment
 from tests.support.polling import eventually
 from tests.web.test_app import ESSAY, SCAN, Phone, failure, with_phone
 

@@ -22,15 +22,10 @@ from lms_desktop.client.courses.drafts import (
 )
 from lms_desktop.client.courses.overrides import load_accommodations
 from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
-from lms_desktop.client.courses.versions import (
-    content_to_edit,
-    get_stored_files,
-    list_revisions,
-    send_edit,
-)
+from lms_desktop.client.courses.versions import content_to_edit, get_stored_files, list_revisions, send_edit
 from lms_desktop.client.encryption import Recipient, create_key_generation
 from lms_desktop.client.errors import InvalidInputError
-from lms_desktop.client.files.blobs import Progress, StoredFiles
+from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.formatting import format_no_work, format_unsubmitted
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
@@ -42,7 +37,6 @@ from lms_desktop.school.courses import materials as school_materials
 from lms_desktop.school.courses.announcements import AnnouncementRow
 from lms_desktop.school.courses.assignments import (
     Assignment,
-    AssignmentArchive,
     AssignmentEdit,
     AssignmentRow,
     GradingType,
@@ -64,7 +58,6 @@ from lms_desktop.school.courses.courses import (
 )
 from lms_desktop.school.courses.materials import (
     Material,
-    MaterialArchive,
     MaterialEdit,
     MaterialRead,
     MaterialRow,
@@ -326,24 +319,6 @@ async def list_students(session: Session, *, course: int, enrolled: bool = False
     ]
 
 
-async def add_material(
-    session: Session,
-    *,
-    course: int,
-    content: Material,
-    paths: Sequence[Path] = (),
-    on_progress: Progress | None = None,
-) -> WriteResult:
-    """Upload the files at `paths`, if any, and publish a material.
-
-    Raises:
-        InvalidFileError: A file is unreadable or damaged.
-        InvalidInputError: A field is invalid or a limit is exceeded.
-    """
-    files = await validate_files(paths)
-    return await publish(session, course=course, content=content, files=files, on_progress=on_progress)
-
-
 async def get_material_to_edit(session: Session, material: int) -> MaterialRow:
     """Like `get_material`, with the content of the user's last edit if that still waits in the outbox."""
     row = await get_material(session, material)
@@ -380,11 +355,6 @@ async def edit_material(
     if paths:
         content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
     return await send_edit(session, partial(MaterialEdit, material), material, replaces, content, previous)
-
-
-async def archive_material(session: Session, *, material: int, archived: bool = True) -> WriteResult:
-    """Archive a material, or restore it if `archived` is false."""
-    return await session.send(MaterialArchive(material, archived), label=_("Archive or unarchive material"))
 
 
 async def open_material(session: Session, *, material: int) -> StoredFiles:
@@ -466,13 +436,6 @@ def with_scale(old: Assignment, new: Assignment, *, rescale: bool) -> Assignment
     """
     rescale = rescale or new.grading is GradingType.COMPLETION
     return replace(new, scale=old.scale.rescaled(old.points, new.points) if rescale else old.scale)
-
-
-async def archive_assignment(session: Session, *, assignment: int, archived: bool = True) -> WriteResult:
-    """Archive an assignment, or restore it if `archived` is false."""
-    return await session.send(
-        AssignmentArchive(assignment, archived), label=_("Archive or unarchive assignment")
-    )
 
 
 async def open_assignment(session: Session, *, assignment: int) -> StoredFiles:

@@ -75,11 +75,6 @@ async def build_grant(session: Session, device: DeviceKey, kind: DeviceKind, lab
     return DeviceGrant(device.public, kind, " ".join(label.split()), GRANT_DAYS, wrapped, pins)
 
 
-async def grant_device(session: Session, device: DeviceKey, kind: DeviceKind, label: str) -> WriteResult:
-    """Let a device unlock the user's keys. Raises like `build_grant` and `Session.send`."""
-    return await session.send(await build_grant(session, device, kind, label), label=_("Add device"))
-
-
 async def revoke_device(session: Session, public: bytes) -> WriteResult:
     """End a device's grant. Keys that it has already unwrapped stay valid until a key reset."""
     return await session.send(DeviceRevoke(public), label=_("Remove device"))

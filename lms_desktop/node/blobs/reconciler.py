@@ -146,10 +146,6 @@ class BlobReconciler:
         """The number of required blobs that are not known to be stored completely."""
         return len(self._missing)
 
-    def has_blob(self, digest: bytes) -> bool:
-        """Return whether the blob with this manifest hash is known to be stored completely."""
-        return digest in self._complete
-
     def complete_index(self, applied: int) -> int:
         """Return the log index, at most `applied`, up to which every submission is stored locally.
 

@@ -12,9 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from lms_desktop.system.subprocesses import (
-    start_subprocess,
-)
+from lms_desktop.system.subprocesses import start_subprocess
 
 INHIBIT_REASON = "Submitting work"
 TERMINATE_TIMEOUT_S = 1.0
@@ -32,11 +30,6 @@ class SleepInhibitor:
         self._is_inhibited = False
         self._has_logged = False
         self._process: subprocess.Popen[bytes] | None = None
-
-    @property
-    def is_inhibited(self) -> bool:
-        """Whether inhibition is requested, even if the system could not provide it."""
-        return self._is_inhibited
 
     def set_inhibited(self, inhibit: bool) -> None:
         """Prevent or allow system sleep. Idempotent."""

@@ -1,4 +1,7 @@
-"""Detects questions that refer back to an earlier one. General word handling is in `text.words`."""
+"""Detects a follow-up question that refers to an earlier one with a pronoun.
+
+Word splitting and language detection are in `text/words.py`, because the app needs them too.
+"""
 
 import re
 from typing import Final

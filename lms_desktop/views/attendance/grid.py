@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from PySide6.QtCore import QAbstractTableModel, QModelIndex, QPoint, QRect, Qt, Signal
+from PySide6.QtCore import QAbstractTableModel, QModelIndex, QRect, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QKeyEvent, QMouseEvent, QPainter, QResizeEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
@@ -225,10 +225,6 @@ class RollGrid(QTableView):
             self.viewport().update()
         else:
             self._lay_out(entries, self._model.columns)
-
-    def button_centre(self, position: int, mark: Mark) -> QPoint:
-        """Return where the button of the student at a position in `entries` is in the viewport."""
-        return _button_rects(self.visualRect(self._model.index_at(position)))[mark].center()
 
     def _lay_out(self, entries: Sequence[RollEntry], columns: int) -> None:
         current = self._model.entry(self.currentIndex())

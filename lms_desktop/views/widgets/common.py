@@ -100,11 +100,6 @@ class ElidedLabel(QLabel):
         self._elide()
         self.updateGeometry()
 
-    @property
-    def is_elided(self) -> bool:
-        """Whether the displayed text is truncated."""
-        return self.text() != self.full_text
-
     def sizeHint(self) -> QSize:
         return QSize(self.fontMetrics().horizontalAdvance(self.full_text) + 1, super().sizeHint().height())
 

@@ -57,6 +57,7 @@ from tests.bench.school_year.school import (
     sign,
     sign_submission,
 )
+from tests.support.course_items import add_material
 
 CLASSES = 6
 DUE_AFTER_MS = 60_000
@@ -199,9 +200,7 @@ class YearBuilder:
             path.write_bytes(random_bytes(300_000))
         content = Material(f"Week {week}", text="" if paths else prose(800))
         instructor = self._sessions[course.instructor]
-        return (
-            await courses.add_material(instructor, course=course.course, content=content, paths=paths)
-        ).record_id
+        return (await add_material(instructor, course=course.course, content=content, paths=paths)).record_id
 
     def _submission(self, course: YearCourse, username: str) -> BulkCommand:
         return sign_submission(self._sessions[username], course, self._staff[course.course], self._machine)

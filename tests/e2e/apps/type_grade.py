@@ -52,7 +52,7 @@ class ScriptedGradingWindow(AppWindow):
             page.list.select(row.student)
             QTest.keyClicks(page.form.points, self._inputs[3])
             QTest.keyClicks(page.form.feedback, self._inputs[4])
-        elif self._typed and page.session.local_autosaves.is_flushed:
+        elif self._typed and not page.session.local_autosaves._pending:
             self._timer.stop()
             print("typed", flush=True)
 

@@ -22,6 +22,7 @@ from lms_desktop.school.deadlines import DeadlineSource
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, POINTS, Classroom, new_assignment, read_single_file, submit_file
+from tests.support.course_items import add_material, archive_assignment, archive_material
 from tests.support.polling import eventually
 
 
@@ -59,7 +60,7 @@ def test_course_can_be_edited_archived_and_unarchived(classroom: Classroom) -> N
 def test_replaced_material_becomes_unread_and_can_be_archived(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         staff, student = classroom.instructor, classroom.students[0]
-        created = await course.add_material(
+        created = await add_material(
             staff, course=classroom.course, content=Material("Notes"), paths=[pdfs.sample(tmp_path)]
         )
         await course.open_material(student, material=created.record_id)
@@ -92,7 +93,7 @@ def test_replaced_material_becomes_unread_and_can_be_archived(classroom: Classro
             return not (await dashboard.load_student_overview(student)).materials
 
         await eventually(no_news)
-        await course.archive_material(staff, material=created.record_id)
+        await archive_material(staff, material=created.record_id)
         assert not [
             material for material in (await page_of(student, classroom)).materials if not material.archived
         ]
@@ -136,7 +137,7 @@ def test_archived_assignment_rejects_submissions(classroom: Classroom, tmp_path:
     async def run() -> None:
         staff, student = classroom.instructor, classroom.students[0]
         assignment = await new_assignment(classroom)
-        await course.archive_assignment(staff, assignment=assignment)
+        await archive_assignment(staff, assignment=assignment)
         assert not (
             await load_assignment_details(student, assignment=assignment)
         ).deadline.accepts_submissions
@@ -184,7 +185,7 @@ def test_deactivated_account_cannot_sign_in_until_reactivated(classroom: Classro
 def test_material_that_cannot_be_downloaded_stays_unread(classroom: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         staff, student = classroom.instructor, classroom.students[0]
-        created = await course.add_material(
+        created = await add_material(
             staff, course=classroom.course, content=Material("Lost"), paths=[pdfs.sample(tmp_path)]
         )
         error = NodeRequestError("unavailable", "No computer has the file.")

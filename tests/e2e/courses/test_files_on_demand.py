@@ -17,13 +17,8 @@ from lms_desktop.protocol.local import ActivateCourses, FetchChunk, FetchManifes
 from lms_desktop.school.courses.materials import Material, MaterialArchive
 from lms_desktop.school.submissions.submissions import list_student_submissions
 from lms_desktop.trust.manifest import Manifest
-from tests.e2e.lab import (
-    has_blob,
-    read_single_file,
-    sign_in,
-    submit_file,
-    temporary_classroom,
-)
+from tests.e2e.lab import has_blob, read_single_file, sign_in, submit_file, temporary_classroom
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 
 
@@ -34,7 +29,7 @@ def test_guest_prefetches_only_current_files_of_its_user(tmp_path: Path) -> None
             manifests, path = [], tmp_path / "notes.txt"
             for week in range(3):
                 path.write_text(f"Week {week}")
-                sent = await course.add_material(
+                sent = await add_material(
                     lab.instructor, course=lab.course, content=Material(f"Week {week}"), paths=[path]
                 )
                 files = (await course.get_material(lab.instructor, sent.record_id)).content.files
@@ -74,7 +69,7 @@ def test_guests_without_storage_nodes_explain_what_is_missing(tmp_path: Path) ->
         async with temporary_classroom(tmp_path, ("A",)) as lab:
             path = tmp_path / "notes.txt"
             path.write_text("Notes")
-            sent = await course.add_material(
+            sent = await add_material(
                 lab.instructor, course=lab.course, content=Material("Notes"), paths=[path]
             )
             files = (await course.get_material(lab.instructor, sent.record_id)).content.files

@@ -13,6 +13,7 @@ from lms_desktop.school.courses.materials import Material, Solutions
 from lms_desktop.school.courses.overrides import Accommodation
 from lms_desktop.school.tutor.tutor import TutorMode
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file
+from tests.support.course_items import add_material
 
 SECRET = "The answer to task 1 is forty-two."
 
@@ -20,7 +21,7 @@ SECRET = "The answer to task 1 is forty-two."
 async def add_solutions(classroom: Classroom, folder: Path) -> None:
     (folder / "answers.txt").write_text(SECRET, "utf-8")
     content = Material("Answered", solutions=Solutions(classroom.assignment))
-    await course.add_material(
+    await add_material(
         classroom.instructor, course=classroom.course, content=content, paths=[folder / "answers.txt"]
     )
 
@@ -72,9 +73,7 @@ def test_unreleased_solutions_are_never_stored_in_plaintext(classroom: Classroom
 def test_marking_a_published_page_as_solutions_hides_it_and_encrypts_the_edit(classroom: Classroom) -> None:
     async def scenario() -> None:
         page = Material("Answered", text="Coming soon")
-        number = (
-            await course.add_material(classroom.instructor, course=classroom.course, content=page)
-        ).record_id
+        number = (await add_material(classroom.instructor, course=classroom.course, content=page)).record_id
         await course.open_material(classroom.students[0], material=number)
         edited = replace(page, text=SECRET, solutions=Solutions(classroom.assignment))
         await course.edit_material(classroom.instructor, material=number, replaces=number, content=edited)
@@ -159,7 +158,7 @@ def test_a_copy_schedules_what_was_published_during_the_term(classroom: Classroo
     async def scenario() -> None:
         staff = classroom.instructor
         number = (
-            await course.add_material(staff, course=classroom.course, content=Material("Week 9", text="."))
+            await add_material(staff, course=classroom.course, content=Material("Week 9", text="."))
         ).record_id
         published = (await course.get_material(staff, number)).published
         copied = await copy_course(
@@ -179,7 +178,7 @@ def test_a_copy_schedules_what_was_published_during_the_term(classroom: Classroo
 def test_a_copy_hides_items_whose_new_publication_time_has_passed(classroom: Classroom) -> None:
     async def scenario() -> None:
         staff, test = classroom.instructor, Material("Final test", text=".")
-        await course.add_material(staff, course=classroom.course, content=test)
+        await add_material(staff, course=classroom.course, content=test)
         await drafts.save_draft(
             staff, course=classroom.course, content=test, publish_at=await staff.now_ms() + DAY_MS
         )
@@ -209,9 +208,7 @@ def test_unpublished_solutions_are_closed_to_the_tutor_again(classroom: Classroo
 def test_undoing_a_publication_keeps_the_uploaded_files(classroom: Classroom, tmp_path: Path) -> None:
     async def scenario() -> None:
         staff, paths = classroom.instructor, [tmp_path / "answers.txt"]
-        sent = await course.add_material(
-            staff, course=classroom.course, content=Material("Oops"), paths=paths
-        )
+        sent = await add_material(staff, course=classroom.course, content=Material("Oops"), paths=paths)
         await drafts.undo_publish(staff, course=classroom.course, sent=sent, kind=Material)
         (material,) = (await publish_drafts(classroom, classroom.course)).materials
         assert (

@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from lms_desktop.client.courses import course
 from lms_desktop.client.encryption import GradeContent, Recipient, create_key_generation
 from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
@@ -13,6 +12,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.school.courses.courses import CourseSetStaff
 from lms_desktop.school.machines.lifecycle import get_school
 from tests.e2e.lab import Classroom, new_assignment
+from tests.support.course_items import archive_assignment
 from tests.support.polling import eventually
 
 
@@ -63,7 +63,7 @@ def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(c
         assert row.decryption_error, "former staff must not have the new key"
         assert (await first_row(instructor, before)).saved_grade == GradeContent(700, "Written before")
         with pytest.raises(CommandRejectedError, match="Only an instructor in this course"):
-            await course.archive_assignment(instructor, assignment=after)
+            await archive_assignment(instructor, assignment=after)
 
         await rotate_course_key(classroom, substitute, 4, (instructor, substitute))
         assert (await first_row(instructor, after)).saved_grade == GradeContent(700, "Written after")

@@ -57,6 +57,7 @@ from tests.e2e.lab import (
     submit_file,
 )
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.course_items import add_material, archive_assignment
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 
@@ -122,7 +123,7 @@ def test_bulk_extension_applies_to_all_and_export_escapes_formulas(
             due_ms=due,
             reason="<i>The strike</i>",
         )
-        assert (batch.accepted_count, batch.rejected, batch.pending_count) == (5, (), 0)
+        assert (len(batch.sent), batch.rejected, batch.pending_count) == (5, (), 0)
         for student in students:
             page = await load_assignment_details(student, assignment=assignment)
             assert (page.deadline.status.due, page.extension_reason) == (due, "<i>The strike</i>")
@@ -147,7 +148,7 @@ def test_bulk_extension_applies_to_all_and_export_escapes_formulas(
         removal = await extensions.remove_extension(
             instructor, assignment=assignment, students=teaching.everyone[:1]
         )
-        assert removal.accepted_count == 1
+        assert (len(removal.sent), removal.rejected, removal.pending_count) == (1, (), 0)
         page = await load_assignment_details(students[0], assignment=assignment)
         assert page.deadline.status.due == due - DAY_MS
         for reason in ("r" * 300, "bell\u0007", "two\nlines"):
@@ -302,7 +303,7 @@ def test_replacing_a_file_keeps_its_history_and_resets_read_status(
         instructor, student = teaching.classroom.instructor, teaching.classroom.students[0]
         wrong, right = pdfs.sample(tmp_path), pdfs.unique(tmp_path, "right.pdf", 3)
         created = (
-            await course.add_material(
+            await add_material(
                 instructor, course=teaching.classroom.course, content=Material("Notes"), paths=[wrong]
             )
         ).record_id
@@ -536,7 +537,8 @@ def test_conflicting_edit_is_reported_and_merged_on_retry(teaching: TeachingFixt
                 for session, due_ms in ((instructor, later + DAY_MS), (colleague, later + 2 * DAY_MS))
             )
         )
-        assert sorted(item.accepted_count for item in batches) == [0, 1]
+        assert sorted(len(batch.rejected) for batch in batches) == [0, 1]
+        assert not any(batch.pending_count for batch in batches)
         ((name, reason),) = (*batches[0].rejected, *batches[1].rejected)
         assert (name, "edited this at the same time" in reason) == (
             teaching.classroom.students[0].person.name,
@@ -553,7 +555,7 @@ def test_a_course_is_copied_by_reference_with_later_due_times_and_its_comment_ba
         instructor, classroom = teaching.classroom.instructor, teaching.classroom
         source = (await course.create_course(instructor, Course("Biology", "B-1", ""))).record_id
         file = pdfs.unique(tmp_path, "cells.pdf", 5)
-        await course.add_material(instructor, course=source, content=Material("Cells"), paths=[file])
+        await add_material(instructor, course=source, content=Material("Cells"), paths=[file])
         due = int(time.time()) // 60 * 60_000 + DAY_MS
         await course.add_assignment(
             instructor,
@@ -564,7 +566,7 @@ def test_a_course_is_copied_by_reference_with_later_due_times_and_its_comment_ba
         archived = await course.add_assignment(
             instructor, course=source, content=Assignment("Put away", "", None, due, instructor.zone, 500)
         )
-        await course.archive_assignment(instructor, assignment=archived.record_id)
+        await archive_assignment(instructor, assignment=archived.record_id)
         await comment_bank.save_comment(instructor, course=source, text="Label the parts.", points=-50)
         await course.enrol(instructor, course=source, students=teaching.everyone)
 

@@ -57,6 +57,7 @@ from lms_desktop.school.records import RecordSave
 from tests.e2e.lab import DAY_MS, Classroom, read_single_file, sign_in
 from tests.e2e.recovery.test_orphans import wait_for_lost_changes
 from tests.e2e.test_saved_work import Events
+from tests.support.course_items import archive_material
 from tests.support.discussions import texts, topic_content
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
@@ -229,7 +230,7 @@ def test_copies_that_cannot_be_corrected_are_reported(omar: Teacher, classroom: 
         draft = (await omar.state(deleted)).draft
         assert draft is not None
         await drafts.delete_draft(staff, draft=draft)
-        await course.archive_material(staff, material=(await omar.state(archived)).item.record)
+        await archive_material(staff, material=(await omar.state(archived)).item.record)
         await course.archive_course(staff, course=ended)
         invitation = await people.add_person(
             classroom.admin, person=people.NewPerson("eve", "Eve", Role.INSTRUCTOR)

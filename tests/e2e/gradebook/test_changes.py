@@ -30,6 +30,7 @@ from tests.client import pdfs
 from tests.e2e.gradebook.test_gradebook import add_column, load, paste, percents, release, set_scheme
 from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, new_assignment, submit_file
 from tests.node.launcher import node_command
+from tests.support.course_items import archive_assignment
 from tests.support.exams import open_exam
 from tests.support.quiz_items import sample_quiz
 
@@ -172,7 +173,7 @@ def test_students_history_matches_each_preview_and_gives_the_reason(
         )
         await check(changes.set_maximum(oral, 500, new.scale), action, "Rescaled from 10 to 5", "80%")
         for archived, reason, total in ((True, "Archived", "60%"), (False, "Unarchived", "80%")):
-            action = course.archive_assignment(staff, assignment=work, archived=archived)
+            action = archive_assignment(staff, assignment=work, archived=archived)
             await check(changes.set_archived(work, archived), action, reason, total)
         action = settings.delete_manual_column(staff, course=number, item=oral)
         await check(changes.set_archived(oral, True), action, "Column deleted", "90%")

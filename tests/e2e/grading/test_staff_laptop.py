@@ -25,6 +25,7 @@ from lms_desktop.school.machines.machines import list_machines
 from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, read_single_file, sign_in, submit_file
 from tests.e2e.laptop import add_laptop
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 
 RUBRIC = Rubric((Criterion(1, "Work", CriterionKind.LEVELS, POINTS, (RubricItem(1, "Good", POINTS),)),))
@@ -70,7 +71,7 @@ def test_weekend_of_grading_with_inbound_connections_blocked(lab: Classroom, tmp
         await save_grade_draft(
             staff, assignment=assignment, row=row, points=1500, feedback="", returned=returned
         )
-        material = await course.add_material(
+        material = await add_material(
             staff, course=lab.course, content=Material("Notes", None), paths=[notes]
         )
 
@@ -130,7 +131,7 @@ def test_material_appears_only_with_its_file_and_before_later_changes(
     async def run() -> None:
         await laptop.leave()
         staff = await laptop.restart_offline()
-        material = await course.add_material(
+        material = await add_material(
             staff, course=classroom.course, content=Material("Notes", None), paths=[notes]
         )
         staff = await laptop.restart_offline()

@@ -21,7 +21,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
-from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days, submit_file
+from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.courses import Course
@@ -30,7 +30,9 @@ from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.e2e.gui.driver import run_in_qt_loop
 from tests.e2e.gui.keyboard_driver import KeyboardDriver
+from tests.e2e.lab import submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.course_items import add_material
 from tests.support.name_order import sort_by_first_name
 from tests.support.polling import eventually
 from tests.views.school import WINDOW_SIZE, get_demo_person, open_window
@@ -70,7 +72,7 @@ class KeyboardScenario:
         await courses.enrol(
             omar, course=course_id, students=tuple(student.person.number for student in students)
         )
-        await courses.add_material(
+        await add_material(
             omar,
             course=course_id,
             content=Material("How fast is it?"),

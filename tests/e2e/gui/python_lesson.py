@@ -9,15 +9,15 @@ from typing import Any
 
 from PySide6.QtGui import QAction, QDesktopServices
 
-from lms_desktop.client.courses.course import add_material
 from lms_desktop.demo.content.programming import SOLUTION, STARTER, TITLE
-from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
+from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.materials import Material
 from lms_desktop.views.screen.page import Route
 from tests.e2e.gui.driver import GuiDriver, run_in_qt_loop
 from tests.e2e.gui.starter_files import FakeFileManager, open_workspace
-from tests.e2e.lab import create_classroom
+from tests.e2e.lab import create_classroom, submit_file
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.small_school.programming import SUBMISSIONS, seed_programming
 from tests.views.school import add_nodes, open_window

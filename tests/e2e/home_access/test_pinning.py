@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.courses import course, staff
 from lms_desktop.client.errors import UntrustedKeyError
-from lms_desktop.client.home_access.devices import grant_device, open_device_session, refresh_pins
+from lms_desktop.client.home_access.devices import open_device_session, refresh_pins
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.courses.courses import Course, list_staff_keys
@@ -21,6 +21,7 @@ from lms_desktop.trust.primitives import SigningKey
 from tests.client import pdfs
 from tests.e2e.home_access.devices import enable_access
 from tests.e2e.lab import Classroom, new_assignment, submit_file
+from tests.support.devices import grant_device
 
 
 async def pair(classroom: Classroom, folder: Path) -> Session:

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.courses import course
 from lms_desktop.node.storage.database import LEDGER_FILE
 from lms_desktop.school.courses.materials import Material
 from tests.e2e.links.checks import MB, assert_stored, submit_durably, wait_for_traffic
 from tests.support.async_tests import async_test
+from tests.support.course_items import add_material
 from tests.support.network import DOWN, Shape
 from tests.support.polling import eventually
 from tests.support.two_rooms import Computer, TwoRoomSchool, read_material, two_room_school
@@ -31,7 +31,7 @@ async def write_pages(school: TwoRoomSchool) -> None:
     for number in range(LOG_BYTES // PAGE_BYTES):
         text = base64.b85encode(os.urandom(PAGE_BYTES)).decode()[:PAGE_BYTES]
         page = Material(f"Page {number}", text=text)
-        await course.add_material(school.lab.instructor, course=school.lab.course, content=page)
+        await add_material(school.lab.instructor, course=school.lab.course, content=page)
 
 
 async def assert_in_step(school: TwoRoomSchool, computer: Computer) -> None:

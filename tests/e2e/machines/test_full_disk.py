@@ -39,6 +39,7 @@ from tests.e2e.lab import (
     sign_in,
     submit_file,
 )
+from tests.support.course_items import add_material
 from tests.support.exams import open_exam, write_essay
 from tests.support.polling import eventually
 from tests.support.templates import Templates
@@ -157,9 +158,7 @@ def test_cache_gives_way_and_work_continues_when_the_disk_fills(
     async def scenario() -> None:
         assert _mount(small_disk, 600_000_000, remount=True)
         (path := tmp_path / "clip.bin").write_bytes(os.urandom(3_000_000))
-        sent = await course.add_material(
-            lab.instructor, course=lab.course, content=Material("Clip"), paths=[path]
-        )
+        sent = await add_material(lab.instructor, course=lab.course, content=Material("Clip"), paths=[path])
         files = (await course.get_material(lab.instructor, sent.record_id)).content.files
         assert files is not None
         async with guest_on(small_disk, lab) as (guest, student):

@@ -34,6 +34,7 @@ from lms_desktop.school.courses.materials import Material
 from tests.client import pdfs
 from tests.e2e.lab import POINTS, Classroom, create_classroom, new_assignment, read_single_file, submit_file
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.small_school.gradebook import seed_gradebook
 
@@ -179,7 +180,7 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
         submissions = {}
         second = await course.create_course(classroom.instructor, Course("Testing more", "T-2", ""))
         await course.enrol(classroom.instructor, course=second.record_id, students=(student.person.number,))
-        await course.add_material(
+        await add_material(
             classroom.instructor,
             course=second.record_id,
             content=Material("Reader"),

@@ -153,7 +153,8 @@ def test_a_batch_commits_in_order_around_a_rejected_command(classroom: Classroom
         commands = [QuizItemWithdraw(quiz.assignment, 0, number == count - 1) for number in range(count)]
         commands[7] = QuizItemWithdraw(classroom.assignment, 0, True)
         batch = await send_all(staff, [BatchWrite(command, "", str(n)) for n, command in enumerate(commands)])
-        assert (batch.accepted_count, [name for name, _reason in batch.rejected]) == (count - 1, ["7"])
+        assert (len(batch.sent), batch.pending_count) == (count, 0)
+        assert [name for name, _reason in batch.rejected] == ["7"]
         assert (await load_quiz(staff, quiz.assignment)).withdrawn == (0,)
 
     asyncio.run(run())

@@ -35,6 +35,7 @@ from lms_desktop.school.courses.materials import Material
 from lms_desktop.trust.keyring import STAFF_PASSPHRASE_WORDS, STUDENT_PASSPHRASE_WORDS
 from tests.e2e.lab import sha256_of
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
+from tests.support.course_items import add_material
 
 POINTS = 2000
 JOIN_TIMEOUT_S = 2.0
@@ -173,7 +174,7 @@ async def fill_course(scenario: ScenarioState) -> None:
     )
     scenario.course = created.record_id
     await course.enrol(instructor, course=scenario.course, students=students)
-    material = await course.add_material(
+    material = await add_material(
         instructor, course=scenario.course, content=Material("Counting the Cost"), paths=[resource(*MATERIAL)]
     )
     scenario.material = material.record_id

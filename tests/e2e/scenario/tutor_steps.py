@@ -6,18 +6,12 @@ from typing import Any
 
 import psutil
 
-from lms_desktop.client.courses import course, sources
+from lms_desktop.client.courses import sources
 from lms_desktop.client.machines import machines
 from lms_desktop.client.session import Session
 from lms_desktop.client.tutor import tutor
 from lms_desktop.client.tutor.exchanges import Exchange
-from lms_desktop.client.tutor.tutor import (
-    TextDelta,
-    TutorAnswered,
-    TutorFailed,
-    TutorRequest,
-    TutorUpdate,
-)
+from lms_desktop.client.tutor.tutor import TextDelta, TutorAnswered, TutorFailed, TutorRequest, TutorUpdate
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR
@@ -26,6 +20,7 @@ from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.language_model import add_model, can_generate
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
 from tests.e2e.scenario.submission_steps import MIA
+from tests.support.course_items import add_material
 from tests.tutor import scans
 from tests.tutor.model_folders import write_scripted_gpt2
 from tests.tutor.quotes import is_verbatim
@@ -81,7 +76,7 @@ async def quote_scan(scenario: ScenarioState) -> None:
         [scans.render_page("The water cycle"), scans.render_page(scans.worksheet())],
     )
     content = Material("Worksheet 4")
-    await course.add_material(
+    await add_material(
         scenario.sessions[INSTRUCTOR.username], course=scenario.course, content=content, paths=[scan]
     )
     mia = scenario.sessions[MIA]

@@ -8,13 +8,13 @@ import pytest
 from msgspec.structs import astuple, replace
 
 from lms_desktop.cli import verify
-from lms_desktop.client.courses.course import add_assignment, archive_assignment
+from lms_desktop.client.courses.course import add_assignment
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines import disaster_recovery
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts
 from lms_desktop.protocol.local import GetCommandResult, ItemState, OutboxItem, PutManifest, Submit
-from lms_desktop.school.courses.assignments import Assignment, AssignmentClose
+from lms_desktop.school.courses.assignments import Assignment, AssignmentArchive, AssignmentClose
 from lms_desktop.school.deadlines import HOUR
 from lms_desktop.school.limits import MAX_SUBMISSION_BYTES
 from lms_desktop.school.outcomes import Outcome, outcome_message
@@ -157,7 +157,7 @@ def test_verify_names_a_rejection_that_followed_the_receipt(
         (item,) = await student.outbox()
         gateway.kill()
         await asyncio.gather(a.restart(), b.restart())
-        archiving = await archive_assignment(lab.instructor, assignment=lab.assignment)
+        archiving = await lab.instructor.send(AssignmentArchive(lab.assignment, True), label="Archive")
         await lab.instructor.wait_for_state(archiving.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
         await gateway.restart()
         await student.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)

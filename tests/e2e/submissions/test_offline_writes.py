@@ -24,6 +24,7 @@ from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
 from tests.e2e.lab import DAY_MS, Classroom, edit_from_revision, new_assignment, sha256_of, submit_file
 from tests.node.launcher import TRIGGER_FILE
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.timeouts import WAIT_S
 
@@ -49,7 +50,7 @@ def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, 
         staff = lab.instructor
         sent = await course.create_course(staff, Course("Written alone", "W", ""))
         assert sent.is_pending
-        dependent = await course.add_material(
+        dependent = await add_material(
             staff,
             course=sent.record_id,
             content=Material("Before its course is accepted"),

@@ -38,6 +38,7 @@ from tests.e2e.lab import COURSE, Classroom, has_blob, read_single_file, sign_in
 from tests.e2e.machines.test_restore import back_up
 from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.remote import designate_gateway, submit_from_home
+from tests.support.course_items import archive_assignment
 from tests.support.disk_scan import find_secrets
 from tests.support.exams import open_exam, write_essay
 from tests.support.polling import eventually
@@ -405,7 +406,7 @@ def test_work_that_waited_at_the_gateway(lab: Classroom, essay: Path, is_erased:
         if is_erased:
             await erase(lab, mia)
         else:
-            await course.archive_assignment(lab.instructor, assignment=lab.assignment)
+            await archive_assignment(lab.instructor, assignment=lab.assignment)
         await restart(gateway)
 
         if is_erased:

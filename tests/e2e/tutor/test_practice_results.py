@@ -39,6 +39,7 @@ from lms_desktop.school.records import RecordRow, list_records
 from tests.e2e.lab import Classroom, sign_in
 from tests.e2e.machines.test_restore import back_up, restore_latest
 from tests.e2e.recovery_kit import read_recovery_key
+from tests.support.course_items import archive_assignment
 from tests.support.orphans import abandoned_history
 from tests.support.polling import eventually
 from tests.support.practice import practise, publish_practice, skill_question
@@ -90,7 +91,7 @@ def test_only_skills_with_an_available_question_are_offered(classroom: Classroom
         await practise(mia, classroom.course, "Powers", is_correct=False)
         assert await due_skills(mia, 0) == []
         assert await due_skills(mia, 3) == ["Powers", "Fractions"]
-        await course.archive_assignment(omar, assignment=first)
+        await archive_assignment(omar, assignment=first)
         assert await due_skills(mia, 3) == ["Powers"]
         await proctoring.withdraw_question(omar, await load_quiz(omar, second), 0, withdrawn=True)
         assert await due_skills(mia, 3) == []

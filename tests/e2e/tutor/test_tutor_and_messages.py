@@ -28,6 +28,7 @@ from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.chunking import normalize_whitespace
 from tests.e2e.lab import Classroom, classroom_template, copy_classroom
 from tests.e2e.scenario.tutor_steps import worker_pid
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.support.templates import Templates
 from tests.tutor.quotes import is_verbatim
@@ -49,7 +50,7 @@ def classroom(templates: Templates) -> Iterator[Classroom]:
 
 async def _publish(classroom: Classroom) -> None:
     path = resource("courses", "searching.pdf")
-    await course.add_material(
+    await add_material(
         classroom.instructor, course=classroom.course, content=Material("Counting the Cost"), paths=[path]
     )
 

@@ -38,17 +38,17 @@ def test_required_blobs_are_downloaded_and_repaired(tmp_path: Path, caplog: pyte
             )
             assert reconciler.complete_index(40) == 40
             reconciler.start()
-            await eventually(lambda: reconciler.has_blob(material))
+            await eventually(lambda: material in reconciler._complete)
             referenced += [(unavailable, 7), (submission, 9)]
             assert reconciler.complete_index(41) == 6
             reconciler.wake()
-            await eventually(lambda: reconciler.has_blob(submission))
+            await eventually(lambda: submission in reconciler._complete)
             assert reconciler.complete_index(41) == 6, "an earlier submission is still missing"
             assert "Turn on" in caplog.text
             late, _ = store_blob(source, b"late", 1_000)
             referenced.append((late, 12))
             reconciler.wake()
-            await eventually(lambda: reconciler.has_blob(late))
+            await eventually(lambda: late in reconciler._complete)
 
             (tmp_path / "2/blobs/chunks").rename(tmp_path / "lost")  # the disk lost all chunks
             (tmp_path / "2/blobs/chunks").mkdir()
@@ -137,8 +137,7 @@ def test_restart_does_not_query_the_ledger_for_each_stored_blob(tmp_path: Path) 
 
             reconciler = BlobReconciler(machine.store, swarms[1], required, lambda: digests, lambda: [1])
             reconciler.start()
-            await eventually(lambda: all(map(reconciler.has_blob, digests)))
-            assert machine.store.complete_blobs(digests) == set(digests)
+            await eventually(lambda: machine.store.complete_blobs(digests) == set(digests))
             assert len(scans) < 5
             await reconciler.close()
             for swarm in swarms:
@@ -165,7 +164,7 @@ def test_undeliverable_blobs_are_counted_and_do_not_starve_a_submission(tmp_path
                 lambda: [1],
             )
             reconciler.start()
-            await eventually(lambda: reconciler.has_blob(essay) and reconciler.overdue_count == 10)
+            await eventually(lambda: essay in reconciler._complete and reconciler.overdue_count == 10)
             store_blob(source.store, bytes(range(10)), 1)
             await eventually(lambda: reconciler.overdue_count == 0)
             await reconciler.close()
@@ -198,7 +197,7 @@ def test_blobs_beyond_their_declared_size_are_not_downloaded(tmp_path: Path) -> 
                 lambda: [1],
             )
             reconciler.start()
-            await eventually(lambda: reconciler.has_blob(honest) and reconciler.overdue_count == 2)
+            await eventually(lambda: honest in reconciler._complete and reconciler.overdue_count == 2)
             assert machine.store.complete_blobs(blobs) == {honest, stored}
             assert reconciler.complete_index(4) == 4
             await reconciler.close()
@@ -221,7 +220,8 @@ def test_node_is_incomplete_until_a_checkpoints_files_are_copied_or_reported(tmp
             assert reconciler.complete_index(40) == 39
             reconciler.start()
             await eventually(lambda: reconciler.complete_index(40) == 40)
-            assert (reconciler.has_blob(blobs[0]), reconciler.overdue_count) == (True, 1)
+            assert peers[1].store.complete_blobs(blobs) == {blobs[0]}
+            assert reconciler.overdue_count == 1
             await reconciler.close()
 
     run(scenario())

@@ -94,6 +94,6 @@ def test_a_missing_program_is_no_error(monkeypatch: pytest.MonkeyPatch, tmp_path
     inhibitor = SleepInhibitor()
     started_at = time.process_time()
     inhibitor.set_inhibited(True)
-    assert inhibitor.is_inhibited
+    assert inhibitor._process is None
     inhibitor.set_inhibited(False)
     assert time.process_time() - started_at < 1

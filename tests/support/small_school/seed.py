@@ -9,12 +9,14 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.demo.content.lab_group import ASSISTANT, seed_lab_group
-from lms_desktop.demo.school import SEED_CONCURRENCY, DemoSchool, due_in_days, sample_courses, submit_file
+from lms_desktop.demo.school import SEED_CONCURRENCY, DemoSchool, due_in_days, sample_courses
 from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material
+from tests.e2e.lab import submit_file
+from tests.support.course_items import add_material
 from tests.support.small_school.gradebook import seed_gradebook
 from tests.support.small_school.item_bank import seed_item_bank
 from tests.support.small_school.messages import seed_messages
@@ -66,7 +68,7 @@ async def _seed_course(
     student_ids = tuple(student.person.number for student in students)
     await course.enrol(instructor, course=course_id, students=student_ids)
     for material in spec["materials"]:
-        await course.add_material(
+        await add_material(
             instructor,
             course=course_id,
             content=Material(material["title"]),

@@ -67,7 +67,7 @@ from lms_desktop.client.submissions.answer_autosaves import AnswerAutosave
 from lms_desktop.client.tutor import tutor_settings
 from lms_desktop.demo.content.rubric import SAMPLE_RUBRIC
 from lms_desktop.demo.nodes import create_demo_nodes
-from lms_desktop.demo.school import submit_file, wait_for_voters
+from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
@@ -102,8 +102,11 @@ from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorA
 from lms_desktop.wire import encode
 from tests.e2e import lab
 from tests.e2e.home_access.devices import enable_access
+from tests.e2e.lab import submit_file
 from tests.e2e.remote import submit_from_home
 from tests.support.attendance import mark_lesson
+from tests.support.course_items import add_material, archive_assignment, archive_material
+from tests.support.devices import grant_device
 from tests.support.discussions import topic_content
 from tests.support.exams import EXAM, write_essay
 from tests.support.orphans import abandoned_history
@@ -197,7 +200,7 @@ class Story:
         ]
         await claims.send_claim(self.mia, receipt.raw)
         await extensions.close_assignment(self.staff, assignment=room.assignment)
-        await course.archive_assignment(self.staff, assignment=room.assignment)
+        await archive_assignment(self.staff, assignment=room.assignment)
 
     async def _manage_school(self) -> None:
         admin, status = self.admin, await self.admin.status()
@@ -234,7 +237,7 @@ class Story:
         staff, here = self.staff, self.course
         paths = [self.file("notes.txt"), self.file("large.bin", bytes(66_000))]  # too large for small.db
         material = self.ids["material"] = (
-            await course.add_material(staff, course=here, content=Material("Notes"), paths=paths)
+            await add_material(staff, course=here, content=Material("Notes"), paths=paths)
         ).record_id
         await records.save_record(staff, ImportHistory((material,)), course=here, slot=1)
         row = await course.get_material(staff, material)
@@ -242,7 +245,7 @@ class Story:
             staff, material=material, replaces=row.revision, content=replace(row.content, title="Reading")
         )
         for archived in (True, False):
-            await course.archive_material(staff, material=material, archived=archived)
+            await archive_material(staff, material=material, archived=archived)
         await course.open_material(self.mia, material=material)
         Image.new("RGB", (8, 8)).save(image := BytesIO(), "PNG")
         await images.store_image(staff, course=here, data=image.getvalue())
@@ -271,7 +274,7 @@ class Story:
         await enable_access(self.admin, self.mia)
         lost = DeviceKey.generate()
         for device in (self.phone, lost):
-            await devices.grant_device(self.mia, device, DeviceKind.BROWSER, "Phone")
+            await grant_device(self.mia, device, DeviceKind.BROWSER, "Phone")
         await self.mia.send(DeviceRenew(self.phone.public, 30), label="Renewal")
         await devices.revoke_device(self.mia, lost.public)
 

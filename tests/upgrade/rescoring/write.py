@@ -27,10 +27,10 @@ from lms_desktop.client.grading.quiz_scoring import QuizScorer
 from lms_desktop.client.quizzes.attempt import start_attempt
 from lms_desktop.client.quizzes.publishing import publish_quiz
 from lms_desktop.client.session import Session
-from lms_desktop.demo.school import DemoSchool, submit_file
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import DAY, HOUR
-from tests.e2e.lab import Classroom, create_classroom
+from tests.e2e.lab import Classroom, create_classroom, submit_file
 from tests.support.quiz_items import answers
 from tests.upgrade.golden.release import GoldenSchool
 from tests.upgrade.golden.writer import _pack

@@ -21,6 +21,7 @@ from lms_desktop.views.attendance.grid import BUTTON_SIZE, PADDING, RollEntry, R
 from lms_desktop.views.screen.page import Route
 from tests.support.attendance import enrol_class, mark_lesson
 from tests.views.actor import Actor
+from tests.views.attendance.grid_buttons import button_centre
 from tests.views.school import open_session
 
 OpenApp = Callable[..., Actor]
@@ -53,7 +54,7 @@ def shown(actor: Actor) -> list[Mark | None]:
 
 def click_mark(actor: Actor, position: int, mark: Mark) -> None:
     grid = actor.page.grid
-    point = grid.button_centre(position, mark)
+    point = button_centre(grid, position, mark)
     assert grid.viewport().rect().contains(point), "it needs no scrolling"
     QTest.mouseClick(grid.viewport(), LEFT, pos=point)
 
@@ -139,7 +140,7 @@ def test_a_line_separates_marks_from_the_name_in_the_next_column(qtbot: QtBot) -
     grid.resize(980, 500)
     grid.show()
     picture = grid.viewport().grab().toImage()
-    button = grid.button_centre(1, Mark.EXCUSED)
+    button = button_centre(grid, 1, Mark.EXCUSED)
     gutter = range(button.x() + BUTTON_SIZE // 2 + 2, grid.columnViewportPosition(1) + PADDING)
     assert len({picture.pixel(x, button.y()) for x in gutter}) > 1
 
@@ -156,7 +157,7 @@ def test_french_keys_call_a_roll_of_300_in_order(qtbot: QtBot) -> None:
     grid.marked.connect(lambda entry, mark: marked.append((entry.student, mark)))
     QTest.keyClicks(grid, 75 * "prae")
     assert marked == list(enumerate(75 * [Mark.PRESENT, Mark.LATE, Mark.ABSENT, Mark.EXCUSED]))
-    assert grid.viewport().rect().contains(grid.button_centre(299, Mark.EXCUSED))
+    assert grid.viewport().rect().contains(button_centre(grid, 299, Mark.EXCUSED))
 
 
 def test_a_past_lesson_is_added_exported_deleted_and_restored(

@@ -17,7 +17,6 @@ from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_type import check_grading_change
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.inbox import load_inbox
-from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import DAY, NO_DUE_DATE, Timing
@@ -25,6 +24,7 @@ from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.grading.resubmission import ResubmissionDialog
 from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import submit_file
 from tests.support.rubrics import RUBRIC
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

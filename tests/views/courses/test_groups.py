@@ -14,11 +14,12 @@ from lms_desktop.client.messages import threads
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role
-from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
+from lms_desktop.demo.school import DemoSchool, due_in_days
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment, get_assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import submit_file
 from tests.support.polling import eventually
 from tests.views.accessibility import find_accessibility_problems
 from tests.views.actor import Actor

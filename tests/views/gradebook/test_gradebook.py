@@ -20,13 +20,12 @@ from lms_desktop.client.gradebook.settings import format_holidays, save_manual_c
 from lms_desktop.client.grading.grade_drafts import save_grade_draft
 from lms_desktop.client.grading.grading_list import load_grading_list
 from lms_desktop.client.inbox import InboxKind, load_inbox
-from lms_desktop.demo.school import submit_file
 from lms_desktop.school.gradebook.gradebook import ManualColumn
 from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN
 from lms_desktop.views.gradebook.headers import wrap_title
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.inbox import route_for_item
-from tests.e2e.lab import sign_in
+from tests.e2e.lab import sign_in, submit_file
 from tests.upgrade.test_unreadable import newer_app
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor

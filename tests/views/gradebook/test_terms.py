@@ -184,4 +184,4 @@ def test_status_line_is_readable_on_a_laptop_with_terms(open_app) -> None:
     omar.page._show_status("Some of your changes will appear after syncing.")
     omar.settle()
     assert omar.find("gradebook.term_grades").isVisible()
-    assert not omar.page._status.is_elided
+    assert omar.page._status.text() == omar.page._status.full_text

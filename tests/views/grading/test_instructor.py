@@ -298,7 +298,7 @@ def test_draft_grade_survives_app_crash(open_app) -> None:
     select_student(first, "Yusuf Demir")
     first.type("grading.points", "11")
     first.type("grading.feedback", "half a thought")
-    first.wait_until(lambda: first.page.session.local_autosaves.is_flushed)
+    first.wait_until(lambda: not first.page.session.local_autosaves._pending)
     first.window.shell.shutdown()  # Simulate a crash by skipping the orderly save.
     restarted: Actor = open_app("C").sign_in("omar")
     restarted.window.shell.navigate(Route("grading", assignment))

@@ -13,7 +13,6 @@ from lms_desktop.client.courses import drafts
 from lms_desktop.client.grading import rubrics
 from lms_desktop.client.grading.rubric_scores import load_rubric
 from lms_desktop.client.inbox import InboxKind, load_inbox
-from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.views.coursework.tabs import Tab
@@ -21,6 +20,7 @@ from lms_desktop.views.grading.grading_status import grading_badge
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import RowButton
 from tests.client import pdfs
+from tests.e2e.lab import submit_file
 from tests.support.rubrics import RUBRIC, SPELLING, STRONG, WEAK, apply_items
 from tests.views.accessibility import find_accessibility_problems, find_label_problems
 from tests.views.actor import Actor

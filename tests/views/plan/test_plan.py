@@ -17,7 +17,7 @@ from lms_desktop.client.coursework.posting import PostTarget, post_to_course
 from lms_desktop.client.quizzes.bank.bank import ItemBank
 from lms_desktop.client.quizzes.bank.quiz_drafts import save_quiz_draft
 from lms_desktop.demo.content.plan import seed_light_week
-from lms_desktop.demo.school import due_in_days, submit_file
+from lms_desktop.demo.school import due_in_days
 from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
@@ -28,6 +28,8 @@ from lms_desktop.school.quizzes.bank import QuizDraft
 from lms_desktop.views.plan.plan_list import ITEM_MIME_TYPE
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.widgets.common import ScrollPage
+from tests.e2e.lab import submit_file
+from tests.support.course_items import add_material
 from tests.views.actor import Actor
 from tests.views.course_page import add_item, course_details, open_tab, outline, row_of, trigger_menu_item
 
@@ -246,7 +248,7 @@ def test_file_opens_below_its_description(omar: Actor, tmp_path: Path) -> None:
     (tmp_path / "notes.txt").write_text("Notes")
     content = Material("notes", text="Read this first")
     omar.run(
-        courses_api.add_material(
+        add_material(
             omar.window.session, course=omar.page.course_id, content=content, paths=[tmp_path / "notes.txt"]
         )
     )

@@ -30,14 +30,13 @@ from lms_desktop.client.programming.suites import (
 from lms_desktop.client.records import load_copyable_records, load_records
 from lms_desktop.client.tutor.tutor import question_autosave_names
 from lms_desktop.demo.content.programming import SAMPLE_SUITE, STARTER
-from lms_desktop.demo.school import submit_file
 from lms_desktop.school.courses.assignments import Assignment, GradingType, RequiredFile, list_assignments
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.deadlines import NO_DUE_DATE
 from lms_desktop.school.programming.code_tests import StaffCodeTests, VisibleCodeTests
 from lms_desktop.views.coursework.tabs import Tab
 from lms_desktop.views.screen.page import Route
-from tests.e2e.lab import has_blob
+from tests.e2e.lab import has_blob, submit_file
 from tests.support.polling import eventually
 from tests.support.programs import write_files
 from tests.support.small_school.programming import seed_programming

@@ -30,6 +30,7 @@ from lms_desktop.views.courses.material_dialogs import MaterialFilesDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import desktop_activity
 from lms_desktop.views.widgets.dialogs import Dialog
+from tests.support.course_items import add_material
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 from tests.views.course_page import open_new_page
@@ -99,7 +100,7 @@ def open_material(actor: Actor, folder: Path) -> None:
     """Open planets.txt as a working copy that belongs to no workspace."""
     omar, paths = actor.run(open_session(actor.school, "omar")), [write(folder / "planets.txt")]
     course = actor.run(courses_api.list_courses(omar))[0].course
-    sent = actor.run(courses_api.add_material(omar, course=course, content=Material("Sheet"), paths=paths))
+    sent = actor.run(add_material(omar, course=course, content=Material("Sheet"), paths=paths))
     omar.sign_out()
     navigate(actor, "material", sent.record_id)
     actor.press("reader.outside")

@@ -23,6 +23,7 @@ from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell import transfer_banner
 from lms_desktop.views.submissions import sync_status
+from tests.support.course_items import add_material
 from tests.support.polling import eventually
 from tests.views.actor import Actor
 
@@ -74,7 +75,7 @@ def test_slow_download_shows_progress_and_can_be_cancelled_and_retried(
     course = run(courses.list_courses(staff))[0].course
     path = tmp_path / "notes.txt"
     path.write_text("Read this first.\n" * 1_000)
-    sent = run(courses.add_material(staff, course=course, content=Material("Notes"), paths=[path]))
+    sent = run(add_material(staff, course=course, content=Material("Notes"), paths=[path]))
     call = session.link.call
     is_slow = True
 

@@ -38,6 +38,7 @@ from lms_desktop.school.courses.courses import Course
 from lms_desktop.school.courses.materials import Material, MaterialPublish
 from lms_desktop.tutor.llm.remote import EndpointConfig, activate_endpoint
 from lms_desktop.views.screen.page import Route
+from tests.support.course_items import add_material, archive_assignment, archive_material
 from tests.tutor.languages import HINDI_LINE, legacy_font_pdf
 from tests.tutor.llm.test_remote import DONE, stub_server
 from tests.tutor.scripted_gguf import write_scripted_gguf
@@ -273,10 +274,10 @@ def test_withdrawn_items_leave_answers_and_practice_at_once(
     mia = open_app("A").sign_in("mia")
     visit(mia, Route("practice", course, "Biology"))
     mia.wait_for_text("Warm-up")
-    run(courses.archive_assignment(omar, assignment=quiz))
+    run(archive_assignment(omar, assignment=quiz))
     mia.type("practice.answer", "In the active site")
     assert [type(question) for question in mia.page.round.queue] == [SelfMarkedQuestion]
-    run(courses.archive_material(omar, material=pages["Check yourself"]))
+    run(archive_material(omar, material=pages["Check yourself"]))
     mia.wait_for_text("No practice questions")
 
 
@@ -358,7 +359,7 @@ def test_the_summary_button_follows_a_change_of_the_course_language(
 
     async def change_language() -> None:
         pdf = legacy_font_pdf(tmp_path / "lotus.pdf")
-        await courses.add_material(staff, course=course, content=Material("1 कमल"), paths=[pdf])
+        await add_material(staff, course=course, content=Material("1 कमल"), paths=[pdf])
         await biology.start_tutor(None)
         await wait_for_index()
         row = await courses.get_course(staff, course)

@@ -14,6 +14,7 @@ from lms_desktop.resources import resource
 from lms_desktop.school.courses.assignments import Assignment
 from lms_desktop.school.courses.courses import Course
 from lms_desktop.views.screen.page import Route
+from tests.support.course_items import archive_assignment
 from tests.views.actor import Actor
 from tests.views.course_page import open_tab, row_of, trigger_menu_item
 from tests.views.courses.test_course_management import new_course, wait_for_loaded_dialog
@@ -135,7 +136,7 @@ def test_removed_row_passes_focus_to_next_row(omar: Actor, open_app) -> None:
     for archived, expected in ((second, f"course.assignment.{last}"), (last, "")):
         mia.wait_until(lambda archived=archived: archived in [item.record for item in mia.page.plan.items])
         mia.find(f"course.assignment.{archived}").setFocus()
-        omar.run(courses_api.archive_assignment(session, assignment=archived))
+        omar.run(archive_assignment(session, assignment=archived))
         mia.wait_until(
             lambda archived=archived: archived not in [item.record for item in mia.page.plan.items]
         )

@@ -9,6 +9,7 @@ from lms_desktop.school.attendance.attendance import Mark
 from tests.e2e.gui.term.desk import Desk
 from tests.e2e.gui.term.story import Story
 from tests.support.polling import eventually
+from tests.views.attendance.grid_buttons import button_centre
 from tests.web.test_page import see, tap
 
 MIA = "Mia Larsen"
@@ -62,7 +63,7 @@ async def mark_lesson(teacher: Desk, exceptions: Mapping[str, Mark]) -> None:
     grid = teacher.page.grid
     names = [entry.name for entry in grid.entries]
     for name, mark in exceptions.items():
-        await teacher.click_at(grid.viewport(), grid.button_centre(names.index(name), mark))
+        await teacher.click_at(grid.viewport(), button_centre(grid, names.index(name), mark))
     await teacher.click("lesson.save")
 
 
